@@ -12,8 +12,9 @@ local work = {
       TIDELOCK_TASK_ATTEMPT and TIDELOCK_TASK_NAME; and TRACEPARENT if the task has one. It does not have the worker's token or cluster key.]],
     [[Exit status 75 means: no effect, try again. 65 means: no effect, do not try again. With both, the output may be {"code", "message",
       "data"}. After any other failure the outcome is unknown, and the task is tried again.]],
-    [[The command's process group is killed when the command ends, exceeds the task's timeout or loses its lease, or when the worker dies. After
-      SIGINT or SIGTERM the worker finishes its attempts and exits with 0; a second signal ends it at once.]],
+    [[To report progress, the command writes a line of JSON, of at most 4,096 bytes, to descriptor 3: echo 50 >&3. Only the latest counts.]],
+    [[The command's process group is killed when the command ends, exceeds the task's timeout, is cancelled or loses its lease, or when the
+      worker dies. After SIGINT or SIGTERM the worker finishes its attempts and exits with 0; a second signal ends it at once.]],
   },
   options = {
     { '--concurrency N', 'how many commands run at once, 1 to 500 (1)' },
@@ -21,38 +22,9 @@ local work = {
   },
 }
 
-local OUTPUT_BYTES_MAX = command.output_bytes_max
+local OUTPUT_BYTES_MAX, LINE_BYTES_MAX = command.output_bytes_max, command.line_bytes_max
 local CONCURRENCY_MAX = 500 -- each command needs a descriptor, of which a process often has 1024
 local EX_DATAERR, EX_TEMPFAIL = 65, 75
-
--- Runs the command for one attempt.
----@param name string
----@param words string[]
----@param input any
----@param task table
----@return integer status
----@return string output
-local function execute(name, words, input, task)
-  local variables = { 'TIDELOCK_TASK_NAME=' .. name, 'TIDELOCK_TASK_KEY=' .. task.key, ('TIDELOCK_TASK_ID=%.0f'):format(task.id),
-    ('TIDELOCK_TASK_ATTEMPT=%d'):format(task.attempt), 'TIDELOCK_TOKEN', 'TIDELOCK_CLUSTER_KEY', 'TIDELOCK_PARENT',
-    task.traceparent and 'TRACEPARENT=' .. task.traceparent or 'TRACEPARENT' }
-  local socket, pid = command.start(words, variables, wire.pack_json(wire.pack(input)) .. '\n', task.timeout_ms)
-  if not socket then task.fail('WORKER_ERROR', pid, { definite = true }) end
-  local parts, running, reason = {}, true, nil
-  repeat
-    local bytes, why = socket:receive(running and -1 or 1)
-    parts[#parts + 1] = bytes
-    if why == 'timeout' and running then
-      running, reason = pcall(task.sleep, math.huge, socket)
-      if not running then socket:finish() end -- this kills the command; if it has already ended, its result still counts
-    end
-  until bytes == '' or not bytes and why ~= 'timeout'
-  socket:close()
-  local status
-  repeat status = sys.wait(pid, true) until status
-  if not running and status > 128 then error(reason, 0) end
-  return status, table.concat(parts)
-end
 
 ---@param output string
 ---@return boolean? ok
@@ -65,12 +37,56 @@ local function decode(output)
   return wire.unpack(packed)
 end
 
+-- Runs the command for one attempt.
 ---@param name string
 ---@param words string[]
+---@param input any
+---@param task table
+---@param on_progress fun(task: table, line: string)
+---@return integer status
+---@return string output
+local function execute(name, words, input, task, on_progress)
+  local variables = { 'TIDELOCK_TASK_NAME=' .. name, 'TIDELOCK_TASK_KEY=' .. task.key, ('TIDELOCK_TASK_ID=%.0f'):format(task.id),
+    ('TIDELOCK_TASK_ATTEMPT=%d'):format(task.attempt), 'TIDELOCK_TOKEN', 'TIDELOCK_CLUSTER_KEY', 'TIDELOCK_PARENT',
+    task.traceparent and 'TRACEPARENT=' .. task.traceparent or 'TRACEPARENT' }
+  local socket, pid = command.start(words, variables, wire.pack_json(wire.pack(input)) .. '\n', task.timeout_ms)
+  if not socket then task.fail('WORKER_ERROR', pid, { definite = true }) end
+  local parts, running, reason = {}, true, nil
+  local lines = '' ---@type string? of progress; an empty one ends them, and the output follows
+  repeat
+    local bytes, why = socket:receive(running and -1 or 1)
+    if lines then lines = lines .. (bytes or '') else parts[#parts + 1] = bytes end
+    while lines and lines:find '\n' do
+      local line, rest = lines:match '^([^\n]*)\n(.*)'
+      if line == '' then lines, parts[1] = nil, rest else lines = rest end
+      if lines then on_progress(task, line) end
+    end
+    if running and (why == 'timeout' or lines and (bytes or '') ~= '') then -- a flood of progress must not starve the other attempts
+      running, reason = pcall(task.sleep, math.huge, socket)
+      if not running then socket:finish() end -- this kills the command; if it has already ended, its result still counts
+    end
+  until bytes == '' or not bytes and why ~= 'timeout'
+  socket:close()
+  local status
+  repeat status = sys.wait(pid, true) until status
+  if not running and status > 128 then error(reason, 0) end
+  return status, table.concat(parts)
+end
+
+---@param name string
+---@param words string[]
+---@param on_error fun(err: string, task: table)
 ---@return tidelock.handler
-local function handler(name, words)
+local function handler(name, words, on_error)
+  local has_warned = false
+  local function on_progress(task, line)
+    local ok, value = decode(line)
+    if ok and #line <= LINE_BYTES_MAX then return task.progress(value) end
+    if not has_warned then on_error('its progress was refused: a line on descriptor 3 must be JSON of at most 4,096 bytes', task) end
+    has_warned = true
+  end
   return function(input, task)
-    local status, output = execute(name, words, input, task)
+    local status, output = execute(name, words, input, task, on_progress)
     local ok, value = decode(output)
     if status == 0 and ok then return value end
     if status == 0 or #output > OUTPUT_BYTES_MAX then task.fail('BAD_RESULT', "the command's output " .. value, { retry = false }) end
@@ -121,7 +137,7 @@ function work.run(options, words, cli)
     if err.code == 'UNKNOWN_COMMAND' then return cli.say('the cluster has no task ', name, '; waiting for a deploy that declares it') end
     cli.say(name, ': ', tostring(err), '; trying again')
   end
-  local failure = c:work(name, handler(name, words), { concurrency = concurrency, stop = sys.interrupted, on_error = on_error })
+  local failure = c:work(name, handler(name, words, on_error), { concurrency = concurrency, stop = sys.interrupted, on_error = on_error })
   return failure and call.refused(options, failure, cli, true) or 0
 end
 

@@ -13,7 +13,11 @@ local HUNG_MS = 1000 -- after its timeout, a handler has this long to end
 local HUNG_MAX = 100 -- hung handlers that take no slot
 local OUTAGE_MS = 2000 -- longer than a failover
 local QUIET_MS = 10000 -- without on_error, a worker prints each code of a failed attempt once in this time
+local NO_EXCHANGE_MS = 60000 -- a cluster that lacks `exchange` may be upgraded meanwhile
+local PROGRESS_MS, PROGRESS_REPORTS_MAX = 250, 100 -- between two calls of `progress`; in one call
+local PROGRESS_RETRY_MS = 10000 -- during an outage, each call holds up the handlers for the client's timeout
 local OUTAGE = { NO_LEADER = true, TIMEOUT = true, LOST = true }
+local CROWDED = { BUSY = true, PARKED = true }
 local REFUSED = { BAD_ARGS = true, BAD_REQUEST = true, TOO_LARGE = true, BUDGET = true } -- the same report would be refused again
 local WAITING, task_error = {}, {} -- the first value that task.sleep yields; the metatable of what task.fail raises
 
@@ -24,6 +28,7 @@ local WAITING, task_error = {}, {} -- the first value that task.sleep yields; th
 ---@field traceparent? string the trace context of the command that ordered it
 ---@field sleep fun(ms: number) lets other attempts run and leases be renewed; raises an error if this attempt was stopped
 ---@field renew fun(): boolean renews the leases if that is due; false if this attempt was stopped
+---@field progress fun(value: tidelock.value?) tells the service how far this attempt is; only the latest value counts
 ---@field fail fun(code: string, message?: string, options?: { definite?: boolean, retry?: boolean, data?: tidelock.value }) does not return
 
 ---@alias tidelock.handler fun(input: any, task: tidelock.task): tidelock.value?, any
@@ -71,7 +76,8 @@ function worker.new(client, name, handler, options, unique)
       io.stderr:write(name, ': ', missing and missing:format(name) or tostring(err), '\n')
     end,
     has_callback = options.on_error ~= nil, quiet_until = 0,
-    unique = unique or unique_name(), takes = 0, attempts = {}, hung = 0, said = {}, retry_at = 0, renew_at = math.huge }, worker)
+    unique = unique or unique_name(), takes = 0, attempts = {}, hung = 0, said = {}, retry_at = 0, renew_at = math.huge,
+    exchange_at = 0, progress_at = 0, progress_calls = 0, refusals = {} }, worker)
 end
 
 --- Makes the worker take no more tasks. It ends once it has reported those that it has.
@@ -106,13 +112,58 @@ local function tell(self, attempt, code, message)
   self.on_error(wire.error { code = code, message = ('task %.0f (key %s): %s'):format(task.id, task.key, message), definite = false }, task)
 end
 
----@param verb 'take'|'renew'|'report'
+---@param verb 'take'|'renew'|'report'|'exchange'|'progress'
 ---@return any answer
 ---@return table? error
 local function request(self, verb, ...)
   local answer, err = self.client:call(self.name .. '.' .. verb, ...)
   if not err then self.said.outage = nil end
   return answer, err
+end
+
+-- Returns whether a request failed because of the network or the cluster's condition, and not because of its contents.
+---@param err table
+---@return boolean
+local function is_temporary(err) return OUTAGE[err.code] or CROWDED[err.code] or not err.definite end
+
+---@param attempt table
+---@param err table
+local function progress_refused(self, attempt, err)
+  if not self.refusals[err.code] then tell(self, attempt, err.code, 'its progress was refused: ' .. err.message) end
+  self.refusals[err.code] = true
+end
+
+-- Sends the unsent progress of these attempts.
+---@param attempts table[]
+---@return table? error if some of it remains unsent
+local function send_progress(self, attempts)
+  local list, reports = {}, {}
+  for _, attempt in ipairs(attempts) do
+    if attempt.progress and #list < PROGRESS_REPORTS_MAX then list[#list + 1], reports[#list + 1] = attempt, attempt.progress end
+  end
+  if not list[1] then return nil end
+  local answers, err = request(self, 'progress', reports)
+  if err and is_temporary(err) then
+    request_failed(self, err)
+    return err
+  end
+  for i, attempt in ipairs(list) do
+    local refusal = err or answers[i]
+    if err and REFUSED[err.code] and list[2] then
+      local failed = send_progress(self, { attempt })
+      if failed then return failed end
+    elseif type(refusal) == 'table' then progress_refused(self, attempt, refusal) end
+    attempt.progress = nil
+  end
+  self.progress_calls = self.progress_calls + 1
+  return send_progress(self, attempts)
+end
+
+local function send_due_progress(self)
+  if self.now() < self.progress_at then return end
+  self.progress_calls = 0
+  local failed = send_progress(self, self.attempts)
+  self.progress_at = self.now() + (failed and PROGRESS_RETRY_MS or PROGRESS_MS * self.progress_calls)
 end
 
 -- Renews all leases if that is due, and marks the attempts that they no longer hold.
@@ -140,7 +191,7 @@ end
 ---@return table? error why the attempt must stop
 local function stop_reason(self, attempt)
   if self.now() >= attempt.deadline then return { code = 'TIMED_OUT', message = 'the attempt exceeded its timeout' } end
-  return attempt.lost and { code = 'LEASE_EXPIRED', message = 'the attempt lost its lease' } or nil
+  return attempt.lost and { code = 'LEASE_EXPIRED', message = 'the attempt was cancelled or lost its lease' } or nil
 end
 
 ---@param taken { id: integer, key: string, attempt: integer, input: any, traceparent?: string }
@@ -160,7 +211,17 @@ local function new_attempt(self, taken, lease, timeout_ms)
   end
   function task.renew()
     renew(self)
+    send_due_progress(self)
     return not stop_reason(self, attempt)
+  end
+  local number = 0
+  function task.progress(value)
+    if attempt.outcome then return end
+    local packed, why = wire.pack(value) -- a copy, because the handler may go on to change it
+    if not packed then return progress_refused(self, attempt, { code = 'BAD_ARGS', message = why }) end
+    number = number + 1
+    attempt.progress = { id = task.id, key = task.key, attempt = task.attempt, number = number, value = select(2, wire.unpack(packed)) }
+    send_due_progress(self)
   end
   function task.fail(code, message, options)
     check_options('task.fail', options)
@@ -182,28 +243,58 @@ local function free_slots(self) return self.slots - #self.attempts + math.min(se
 ---@return boolean
 local function can_take(self) return self.lease ~= nil or self.ready and not self.stopping and free_slots(self) > 0 end
 
--- A take whose answer was lost is repeated with the same lease, and so returns the same tasks.
-local function take(self)
-  local repeated = self.lease ~= nil
-  if not repeated then
-    self.takes = self.takes + 1
-    self.lease, self.asked_at = ('%s-%d'):format(self.unique, self.takes), self.now()
-  end
+local function new_lease(self)
+  self.takes = self.takes + 1
+  self.lease, self.asked_at = ('%s-%d'):format(self.unique, self.takes), self.now()
+end
+
+-- Adds the attempts that the answer to a take has brought.
+---@param answer table
+---@param repeated? boolean
+local function accept(self, answer, repeated)
   local lease = self.lease
-  local answer, err = request(self, 'take', lease, math.max(1, free_slots(self)))
-  if err then request_failed(self, err) else self.said = {} end
-  if not err or self.stopping then self.lease = nil end
-  if err then return end
+  self.lease, self.said = nil, {}
   if not answer.tasks[1] then
     self.ready = repeated and self.ready -- the tasks of the first answer may have expired, while others are ready
     return
   end
+  self.has_new_attempts = true
   self.lease_ms = answer.lease_ms
   self.renew_at = math.min(self.attempts[1] and self.renew_at or math.huge, self.asked_at + answer.lease_ms / 3)
   for _, taken in ipairs(answer.tasks) do
     for _, earlier in ipairs(self.attempts) do earlier.lost = earlier.lost or earlier.task.id == taken.id end
     self.attempts[#self.attempts + 1] = new_attempt(self, taken, lease, answer.timeout_ms)
   end
+end
+
+-- A take whose answer was lost is repeated with the same lease, and so returns the same tasks.
+local function take(self)
+  local repeated = self.lease ~= nil
+  if not repeated then new_lease(self) end
+  local answer, err = request(self, 'take', self.lease, math.max(1, free_slots(self)))
+  if not err then return accept(self, answer, repeated) end
+  request_failed(self, err)
+  if self.stopping then self.lease = nil end
+end
+
+-- Reports outcomes, and fills their slots in the same log entry if it can. Even if no task is ready, that saves the entry of `done`.
+---@param outcomes table[]
+---@return boolean[]? counted
+---@return table? error
+local function exchange(self, outcomes)
+  if self.should_stop and self.should_stop() then self:stop() end
+  local most = math.min(free_slots(self) + #outcomes, self.slots)
+  if self.stopping or self.lease or most < 1 or self.now() < self.exchange_at then return request(self, 'report', outcomes) end
+  new_lease(self)
+  local answer, err = request(self, 'exchange', outcomes, self.lease, most)
+  if not err then
+    accept(self, answer[2])
+    return answer[1]
+  end
+  if err.definite then self.lease = nil end -- otherwise a take asks for its tasks
+  if is_temporary(err) then return nil, err end
+  if err.code == 'UNKNOWN_COMMAND' then self.exchange_at = self.now() + NO_EXCHANGE_MS end
+  return request(self, 'report', outcomes)
 end
 
 ---@param attempt table
@@ -255,11 +346,17 @@ end
 
 -- Reports these attempts, and marks those that need no further report.
 ---@param list table[]
+---@param refills? boolean whether it may also take tasks
 ---@return boolean answered
-local function report(self, list)
+local function report(self, list, refills)
+  if send_progress(self, list) then
+    for _, attempt in ipairs(list) do attempt.wake_at = self.retry_at end
+    return false
+  end
   local outcomes = {}
   for i, attempt in ipairs(list) do outcomes[i] = attempt.outcome end
-  local counted, err = request(self, 'report', outcomes)
+  local counted, err
+  if refills then counted, err = exchange(self, outcomes) else counted, err = request(self, 'report', outcomes) end
   local first, refused, is_full = list[1], err and REFUSED[err.code], err and err.code == 'QUOTA'
   if (refused or is_full) and list[2] then
     for _, attempt in ipairs(list) do if not report(self, { attempt }) then return false end end
@@ -318,15 +415,17 @@ end
 -- Runs the attempts that are due, and reports those that have ended. An attempt keeps its slot and its lease until it is reported.
 local function advance(self)
   local ended, postponed, kept = {}, {}, {}
+  self.has_new_attempts = false
   for _, attempt in ipairs(self.attempts) do
     renew(self)
     if not attempt.outcome and (attempt.socket or self.now() >= due_at(attempt)) then run(self, attempt) end
     if attempt.outcome and self.now() >= attempt.wake_at then table.insert(attempt.pause_ms and postponed or ended, attempt) end
   end
-  local answered = not ended[1] or report(self, ended)
+  local answered = not ended[1] or report(self, ended, true)
   for _, attempt in ipairs(postponed) do answered = answered and report(self, { attempt }) end
   for _, attempt in ipairs(self.attempts) do if not attempt.reported then kept[#kept + 1] = attempt end end
   self.attempts = kept
+  send_due_progress(self)
 end
 
 ---@param ms number
@@ -335,7 +434,7 @@ end
 local function idle_time(self, ms)
   local at, sockets = can_take(self) and self.retry_at or math.huge, {}
   for _, attempt in ipairs(self.attempts) do
-    at = math.min(at, self.renew_at, due_at(attempt))
+    at = math.min(at, self.renew_at, due_at(attempt), attempt.progress and self.progress_at or math.huge)
     if not attempt.outcome then sockets[#sockets + 1] = attempt.socket end
   end
   return math.min(ms, at - self.now()), sockets
@@ -351,7 +450,7 @@ local function listen(self, ms, sockets)
     sockets[#sockets + 1] = live.client.socket
     transport.poll(sockets, ms / 1000)
     ms = transport.poll({ live.client.socket }, -1) and 1 or 0
-  elseif ms > 0 or not can_take(self) then
+  elseif ms > 0 or not (can_take(self) or self.has_new_attempts) then
     ms = math.max(1, sockets[1] and math.min(ms, RETRY_MS) or ms)
   end
   local answer, err = live:next(ms)

@@ -4,8 +4,9 @@ local P = require 'spec.support.processes'
 local SERVICE = [[
 local m = { name = 'm', version = 1, state = { ends = 'map' }, commands = {}, queries = {}, tasks = {} }
 local function done(ctx, input, result, err) ctx.db.ends:put(input.id, { result = result, err = err }) end
-for name in ('plain hang stops kill token cancel'):gmatch '%S+' do m.tasks[name] = { tries = 2, backoff = '1ms', done = done } end
+for name in ('plain hang stops kill token cancel blocks'):gmatch '%S+' do m.tasks[name] = { tries = 2, backoff = '1ms', done = done } end
 m.tasks.slow = { tries = 1, timeout = '300ms', done = done }
+m.tasks.steps = { done = done, progress = function(ctx, input, value) ctx.db.ends:put(input.id .. '_progress', { value }) end }
 m.tasks.cancel.lease = '1s'
 function m.commands.order(ctx, name, id, text) return ctx.task(name, { id = id, text = text }) end
 function m.queries.ended(ctx, id) return ctx.db.ends:get(id) end
@@ -82,6 +83,32 @@ describe('tidelock work', function()
     assert.truthy(p:read 'echo.attempts':find(('^m%%.plain %d %%S+ 1\n$'):format(number)))
     assert.truthy(p:read 'busy.attempts':find '^m%.plain (%d+ %S+) 1\nm%.plain %1 2\n$', 'both attempts have one key')
     assert.truthy(p:read 'plain.said':find('to the terminal', 1, true))
+  end)
+
+  it('takes complete lines on descriptor 3 as progress, and keeps them apart from the output', function()
+    start('steps', [[
+      case $(cat) in
+        *endless*) yes 1 >&3 & until test -e calm; do sleep 0.05; done;;
+        *words*) echo half >&3;;
+        *) seq 100000 >&3; printf '\n\n{"at":' >&3; printf '\n\n[1,\n2]'; printf '7}\n8' > /dev/fd/3;;
+      esac]], '--concurrency 2')
+    order('steps', 'endless')
+    order('steps', 'lines')
+    ends_with('lines', '{"result":[1,2]}')
+    ends_with('lines_progress', '[{"at":7}]')
+    p:write('calm', '')
+    ends_with('endless', '{"result":true}')
+    order('steps', 'words')
+    ends_with('words', '{"result":true}')
+    assert.truthy(p:read 'steps.said':find('must be JSON', 1, true))
+  end)
+
+  it('takes nothing with its report if a Lua worker was asked to stop during a blocking handler', function()
+    order('blocks', 'one')
+    order('blocks', 'two')
+    p:says('run ' .. p:write('blocks.lua', [[local count = 0
+      require 'tidelock.client'.new():work('m.blocks', function() count = count + 1 end, { stop = function() return count > 0 end })
+      assert(count == 1)]]), 0)
   end)
 
   local HANG = 'sleep 600 & echo $! > $TIDELOCK_TASK_NAME.pid; wait'

@@ -408,8 +408,12 @@ describe('every client', function()
       for _, driver in ipairs(drivers) do p:wait('the tasks end', function() return #run('query %s.ended %s', driver.name) >= count end) end
     end
 
+    local function service(name, options)
+      return (select(2, P.sh('cat ' .. HERE .. 'tasks.lua')):gsub('MOUNT', name):gsub('%-%-%[%[OPTIONS%]%]', options))
+    end
+
     local function deploy(options)
-      local source = select(2, P.sh('cat ' .. HERE .. 'tasks.lua')):gsub('MOUNT', mount):gsub('%-%-%[%[OPTIONS%]%]', options)
+      local source = service(mount, options)
       version = version + 1
       p:says('deploy --timeout 60000 ' .. p:write(mount .. '.lua', (source:gsub('version = 1', 'version = ' .. version))), 0)
     end
@@ -428,7 +432,7 @@ describe('every client', function()
     end)
 
     -- Runs this case on a cluster of one node, which has the ports for a second one. Returns its proxy, at which each driver has an address.
-    local function use_own_cluster(binary)
+    local function use_own_cluster(binary, options)
       local shared = { p, addresses, work_token, session }
       p, work_token, session = P.new(2), '', nil
       finally(function()
@@ -437,7 +441,7 @@ describe('every client', function()
         for _, driver in ipairs(all_drivers) do driver.addresses, driver.discover = nil, nil end
       end)
       addresses, p.times, p.binary = { '127.0.0.1:' .. p.ports[1] }, TIMES, binary or P.BIN
-      p:start(1, 'n1', ('%s --cluster 1=%s'):format(MACHINE, addresses[1]))
+      p:start(1, 'n1', ('%s --cluster 1=%s %s'):format(MACHINE, addresses[1], options or ''))
       p:ready()
       open_session()
       local routes = {}
@@ -669,6 +673,77 @@ describe('every client', function()
         for _, driver in ipairs(drivers) do run('call %s.tasks.cancel %d --session %s', first[driver.name], session) end
       end)
     end)
+
+    it('stops an attempt that its service cancels, and reports it, which frees the slot', function()
+      work(1, "tries = 2, backoff = 0, lease = '6s'")
+      local first = order { { wait = 'never' }, { result = 2 } }
+      progress { attempts = 1 }
+      progress({ flag = 'returned2' }, nil, function() run("call %s.cancel '%s' --session %s", json.encode(first), session) end)
+      without { command = true }
+      stop { { result = 'aborted' }, { result = 2 } }
+      without { lua = true, openresty = true, javascript = true, python = true, asyncio = true }
+      stop({ { code = 'CANCELLED', definite = false }, { result = 2 } }, function(reply) -- the command was killed
+        assert.matches('was cancelled or lost its lease', reply.errors[1].message)
+      end)
+    end)
+
+    it('needs one log entry for each task, at a concurrency of 1', function()
+      use_own_cluster()
+      local inputs, outcomes = {}, {}
+      for n = 1, 200 do inputs[n], outcomes[n] = { result = n }, { result = n } end
+      work(1, "tries = 1, lease = '10m', timeout = '10m'")
+      local function count_entries() -- without the seals that a cluster of one node writes whenever it is idle
+        local log = p:says('log cat ' .. p:path 'n1', 0)
+        return select(2, log:gsub('\n', '')) - select(2, log:gsub('seal of entry', ''))
+      end
+      local before = count_entries()
+      order(inputs)
+      progress { finished = 200, timeout = 120000 }
+      stop(outcomes, function(reply) assert.equal(1, reply.peak) end)
+      local entries = count_entries() - before -- each worker needs at least 200, so none can hide more behind the others
+      assert(entries <= 203 * #drivers + 1, ('%d entries for %d workers'):format(entries, #drivers))
+    end)
+
+    it('sends the latest progress while the handler runs, and the last one before the result', function()
+      work(2, "tries = 1, lease = '1m', progress = true")
+      order { { count = 1000, wait = 'open', last = { done = 'é' }, result = 1 }, { last = 'only', result = 2 } }
+      progress { finished = 1 }
+      for _, driver in ipairs(drivers) do
+        p:wait('the progress', function()
+          ask(function() return { op = 'progress', flag = 'never', timeout = 50 } end) -- a Lua worker runs only during a request
+          return run('query %s.heard %s 1', driver.name).value == 1000
+        end)
+      end
+      stop({ { result = 1 }, { result = 2 } }, function(reply, driver)
+        local heard = run('query %s.heard %s 1', driver.name)
+        assert.same({ {}, { done = 'é' }, 'only' }, { reply.errors, heard.value, run('query %s.heard %s 2', driver.name).value })
+        assert(heard.calls <= 20, heard.calls .. ' calls')
+      end)
+    end)
+
+    it('says once that progress is too large, and still reports the results', function()
+      work(1, "tries = 1, lease = '1m', progress = true")
+      order { { progress_bytes = 5000, result = 1 }, { progress_bytes = 1500000, result = 2 }, { last = 3, result = 3 } }
+      progress { finished = 3 }
+      stop({ { result = 1 }, { result = 2 }, { result = 3 } }, function(reply, driver)
+        assert.same({ 1, 3 }, { #reply.errors, run('query %s.heard %s 3', driver.name).value })
+        assert.matches('its progress was refused', reply.errors[1].message)
+      end)
+    end)
+
+    for _, release in ipairs { false, '0.11.0' } do
+      it('works without exchange and progress, ' .. (release and 'on #' .. release or 'under runtime 9'), function()
+        local file = p:write('old.lua', service('w' .. case + 1, "tries = 1, lease = '1m'")) -- a held cluster refuses a deploy
+        use_own_cluster(release and P.released(release), '--runtime 9 --machine ' .. file)
+        work(1)
+        order { { last = 1, result = 1 }, { last = 2, result = 2 }, { result = 3 } }
+        progress { finished = 3 }
+        stop({ { result = 1 }, { result = 2 }, { result = 3 } }, function(reply)
+          assert.same({ 1, 'UNKNOWN_COMMAND' }, { #reply.errors, reply.errors[1].code })
+          assert.matches('its progress was refused', reply.errors[1].message)
+        end)
+      end)
+    end
 
     it('ends an attempt at its timeout, reports its late result, and does not poll meanwhile', function()
       without { command = true }

@@ -4,6 +4,7 @@ local P = require 'spec.support.processes'
 local SERVICE = [[
 local m = { name = 'm', version = 1, state = { ends = 'map' }, commands = {}, queries = {} }
 m.tasks = { t = { tries = 2, timeout = '20s', lease = '3s',
+  progress = function(ctx, id, value) ctx.db.ends:put(-id, value) end,
   done = function(ctx, id, result, err) ctx.db.ends:insert(id, { result = result, err = err }) end } }
 function m.commands.order(ctx, ...) for _, id in ipairs { ... } do ctx.task('t', id) end end
 function m.queries.ended(ctx, id) return ctx.db.ends:get(id) end
@@ -65,6 +66,60 @@ describe('a Lua worker', function()
     order(16, 1000)
     assert(ended(16).result == 1)
     assert(ended(1000).err.definite == false)]]
+  end)
+
+  it('sends the progress of a blocking handler four times a second, and the last one after an outage', function() passes [[
+    local new_client, calls = c.back.client, 0
+    function c.back.client(...)
+      local client = new_client(...)
+      local call = client.call
+      function client.call(self, name, ...)
+        calls = calls + (name == 'm.t.progress' and 1 or 0)
+        return call(self, name, ...)
+      end
+      return client
+    end
+    local heard, paced
+    c:work('m.t', function(_, task)
+      local began = c:time()
+      for i = 1, 100 do
+        task.progress(i)
+        c:sleep(20)
+      end
+      heard, paced = c:query('m.ended', -1), calls <= (c:time() - began) / 250 + 1
+      for _, node in ipairs(c:nodes()) do node:kill() end
+      c:go(function()
+        c:sleep(15000)
+        for _, node in ipairs(c:nodes()) do node:start() end
+      end)
+      local last = { 'last' }
+      task.progress(last)
+      last[1] = 'changed'
+    end)
+    order(1)
+    assert(ended(1).result == true and heard > 80 and paced)
+    assert(c:query('m.ended', -1)[1] == 'last')]]
+  end)
+
+  it('loses no try when the answer to an exchange is lost, and reports alone after a refusal', function() passes [[
+    local new_client, exchanges = c.back.client, 0
+    function c.back.client(...)
+      local client = new_client(...)
+      local call = client.call
+      function client.call(self, name, ...)
+        if name ~= 'm.t.exchange' then return call(self, name, ...) end
+        exchanges = exchanges + 1
+        if exchanges == 2 then return nil, { code = 'BUDGET', definite = true } end
+        assert(call(self, name, ...))
+        return nil, { code = 'LOST', definite = false }
+      end
+      return client
+    end
+    local said = {}
+    c:work('m.t', function(_, task) return task.attempt end, { on_error = function(err) said[err.code] = true end })
+    order(1, 2, 3, 4)
+    for id = 1, 4 do assert(ended(id).result == 1) end
+    assert(exchanges >= 3 and not (said.NOT_COUNTED or said.BUDGET))]]
   end)
 
   it('calls an error definite only if task.fail says so, and isolates a bad result', function() passes [[

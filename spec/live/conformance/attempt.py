@@ -6,6 +6,8 @@ import sys
 driver = socket.socket(socket.AF_UNIX)
 driver.connect(sys.argv[1])
 driver.sendall(f'[{sys.stdin.read().strip()}, "{os.environ["TIDELOCK_TASK_KEY"]}", {os.environ["TIDELOCK_TASK_ATTEMPT"]}]\n'.encode())
-status, _, output = driver.makefile().read().partition('\n')
-print(output)
+answer = driver.makefile()
+while (status := answer.readline()).startswith('>'):
+    os.write(3, status[1:].encode())
+print(answer.read())
 sys.exit(int(status))

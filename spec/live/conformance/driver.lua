@@ -77,6 +77,8 @@ local function handle(input, task)
     seen.crash = task.attempt
     coroutine.yield()
   end
+  for value = 1, input.count or 0 do task.progress(value) end
+  if input.progress_bytes then task.progress(('x'):rep(input.progress_bytes)) end
   while input.hang and not seen[input.hang] do pcall(task.sleep, 50) end
   while held and input.wait and not seen[input.wait] and client.now() < ends do held = pcall(task.sleep, 5) end
   seen.running, seen.finished = seen.running - 1, seen.finished + 1
@@ -84,6 +86,7 @@ local function handle(input, task)
     seen.aborted = 'aborted'
     return 'aborted'
   end
+  if input.last then task.progress(input.last) end
   seen['returned' .. input.n] = true
   if input.data_bytes then input.fail.data = ('x'):rep(input.data_bytes) end
   if input.fail then task.fail(input.fail.code, 'no', { definite = input.fail.definite, retry = input.fail.retry, data = input.fail.data }) end

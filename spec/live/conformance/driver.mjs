@@ -18,7 +18,7 @@ function startWorker(seen) {
   worker = db.work(seen.name, (input, task) => handle(seen, input, task), { concurrency: seen.concurrency, onError })
 }
 
-async function handle(seen, input, { key, attempt, signal }) {
+async function handle(seen, input, { key, attempt, signal, progress }) {
   seen.attempts.push({ n: input.n, key, attempt })
   seen.peak = Math.max(seen.peak, ++seen.running)
   if (input.crash) {
@@ -27,11 +27,14 @@ async function handle(seen, input, { key, attempt, signal }) {
     startWorker(seen)
     seen[`crashed${attempt}`] = true
   }
+  for (let value = 1; value <= input.count; value++) progress(value)
+  if (input.progress_bytes) progress('x'.repeat(input.progress_bytes))
   if (input.hang) await until(() => seen[input.hang])
   if (input.wait) await until(() => signal.aborted || seen[input.wait])
   seen.running--
   seen.finished++
   if (input.wait && signal.aborted) return seen.aborted = 'aborted'
+  if (input.last) progress(input.last)
   seen[`returned${input.n}`] = true
   if (input.data_bytes) input.fail.data = 'x'.repeat(input.data_bytes)
   const { code, ...options } = input.fail ?? {}

@@ -103,6 +103,10 @@ class Driver:
             self.crash()
             self.start_worker()
             seen[f'crashed{task.attempt}'] = True
+        for value in range(input.get('count', 0)):
+            task.progress(value + 1)
+        if 'progress_bytes' in input:
+            task.progress('x' * input['progress_bytes'])
         until(lambda: 'hang' not in input or seen.get(input['hang']), 0.05)
         until(lambda: 'wait' not in input or task.signal.is_set() or seen.get(input['wait']))
         with self.changed:
@@ -110,6 +114,8 @@ class Driver:
             seen['finished'] += 1
         if 'wait' in input and task.signal.is_set():
             return seen.setdefault('aborted', 'aborted')
+        if 'last' in input:
+            task.progress(input['last'])
         seen[f'returned{input["n"]}'] = True
         if 'data_bytes' in input:
             input['fail']['data'] = 'x' * input['data_bytes']
@@ -189,8 +195,10 @@ class CommandDriver(Driver):
     def serve(self, connection):
         input, key, attempt = json.loads(connection.makefile().readline())
         killed = SimpleNamespace(is_set=lambda: bool(select.select([connection], [], [], 0)[0]))
+        task = SimpleNamespace(key=key, attempt=attempt, signal=killed,
+                               progress=lambda value: connection.sendall(f'>{json.dumps(value)}\n'.encode()))
         try:
-            status, output = 0, json.dumps(self.handle(input, SimpleNamespace(key=key, attempt=attempt, signal=killed)))
+            status, output = 0, json.dumps(self.handle(input, task))
         except tidelock.TaskError as error:  # a command that writes over 1 MiB is killed before it can exit
             data = error.data[:1_000_000] if error.data else None
             status, output = 75 if error.retry else 65, json.dumps({'code': error.code, 'data': data})

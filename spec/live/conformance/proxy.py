@@ -26,7 +26,7 @@ def is_cut(sender, receiver):
 def is_lost(data):
     markers = set(re.findall(rb'lose-once-\w+;', data)) - lost
     lost.update(markers)
-    return markers or b'lose-always' in data or faults.get('lose_reports') and re.search(rb'null,\[true\]|\xc0\x91\xc3', data)
+    return markers or b'lose-always' in data or faults.get('lose_reports') and re.search(rb'null,\[?\[true\]|\xc0\x92?\x91\xc3', data)
 
 
 async def pump(reader, writer, client_of, lag=0):

@@ -10,6 +10,10 @@ const REPORT_LENGTH = 256 * 1024 // characters in a batch of outcomes; the argum
 const HUNG_MS = 1000 // after its timeout, a handler has this long to end
 const HUNG_MAX = 100 // hung handlers that take no slot
 const QUIET_MS = 10_000 // without onError, a worker prints each code of a failed attempt once in this time
+const NO_EXCHANGE_MS = 60_000 // a cluster that lacks `exchange` may be upgraded meanwhile
+const PROGRESS_MS = 250 // between two calls of `progress`
+const PROGRESS_REPORTS_MAX = 100 // in one call
+const PROGRESS_BYTES_MAX = 20_000 // of a report as JSON, so that a call stays below 2 MiB; the node checks the packed size
 const DELAY_MAX_MS = 2 ** 31 - 1 // a longer timer fires at once
 const OUTAGE = ['NO_LEADER', 'TIMEOUT', 'LOST']
 const UNACCEPTABLE = ['BAD_ARGS', 'BAD_REQUEST', 'TOO_LARGE', 'BUDGET'] // a report would be refused again because of its contents
@@ -23,11 +27,13 @@ const UNACCEPTABLE = ['BAD_ARGS', 'BAD_REQUEST', 'TOO_LARGE', 'BUDGET'] // a rep
  * @property {number} leasedUntil the cluster does not let the lease expire before this time
  * @property {string} outcome as JSON
  * @property {{ code: string, message: string, data?: unknown, definite?: boolean, retry?: boolean }} [error] of the outcome
+ * @property {string} [progress] its latest report as JSON, until that is answered
  * @property {boolean} [hung]
  * @property {boolean} [rejected]
  * @property {boolean} [repeated] a report whose answer was lost may have counted
  * @property {number} [pause] ms before its last report, while the state is full
  */
+/** @typedef {{ lease: string, began: number, ready: number }} Take */
 
 // Takes tasks while it has free slots, and reports their outcomes. An attempt keeps its slot until its report is answered, which bounds the
 // memory. At most one take and one report are in progress, so whatever accumulates meanwhile forms the next batch.
@@ -42,8 +48,11 @@ export class TaskWorker {
   ready = 0 // the update that announced tasks, or 0 if there are none
   taking = false
   reporting = false
+  pacing = false // progress is being sent, or was sent a moment ago
   stopping = false
   disposed = false // a report that fails is not repeated
+  exchangeAt = 0
+  refusals = new Set() // the codes with which progress was refused
   leaseMs = 0
   /** @type {any} */
   renewer
@@ -103,19 +112,28 @@ export class TaskWorker {
   advance() {
     if (!this.reporting && this.finished.length > 0) this.reportFinished()
     if (this.taking) return
-    if (!this.stopping && this.ready && this.freeSlots() > 0) this.take()
+    if (!this.stopping && this.ready && this.freeSlots() > 0) this.take(this.beginTake())
     if (!this.stopping || this.busy > this.hung) return
     clearInterval(this.renewer)
     this.engine.workers.delete(this)
     this.onStopped()
   }
 
-  async take() {
+  /** @returns {Take} */
+  beginTake() {
     this.taking = true
-    const { ready } = this, began = now(), lease = Array.from({ length: 3 }, () => Math.random().toString(36).slice(2)).join('')
+    return { ready: this.ready, began: now(), lease: Array.from({ length: 3 }, () => Math.random().toString(36).slice(2)).join('') }
+  }
+
+  /** @param {Take} take */
+  async take(take) {
     // After a lost answer, the tasks are no longer ready, and only the same lease gets them.
-    const answer = await this.repeat('take', encode([lease, this.freeSlots()]),
-      code => this.stopping || !this.ready && !TEMPORARY.includes(code)).then(({ value }) => value, () => undefined)
+    this.endTake(take, await this.repeat('take', encode([take.lease, Math.max(1, this.freeSlots())]),
+      code => this.stopping || !this.ready && !TEMPORARY.includes(code)).then(({ value }) => value, () => undefined))
+  }
+
+  /** @type {(take: Take, answer: any) => void} */
+  endTake({ lease, began, ready }, answer) {
     if (answer?.tasks.length > 0 && this.engine.workers.has(this)) {
       this.renewEvery(answer.lease_ms)
       for (const taken of answer.tasks) this.run(taken, lease, began, answer.timeout_ms)
@@ -126,9 +144,11 @@ export class TaskWorker {
     this.advance()
   }
 
-  /** @type {(taken: Omit<Task, 'signal'> & { input: unknown }, lease: string, began: number, timeout: number) => Promise<void>} */
+  /** @type {(taken: Omit<Task, 'signal' | 'progress'> & { input: unknown }, lease: string, began: number, timeout: number) => Promise<void>} */
   async run({ id, key, attempt: number, input, traceparent }, lease, began, timeout) {
-    const controller = new AbortController(), task = { id, key, attempt: number, traceparent, signal: controller.signal }
+    let reports = 0
+    const progress = (/** @type {unknown} */ value) => this.noteProgress(attempt, { id, key, attempt: number, number: ++reports, value })
+    const controller = new AbortController(), task = { id, key, attempt: number, traceparent, signal: controller.signal, progress }
     /** @type {Attempt} */
     const attempt = { task, lease, controller, deadline: began + timeout, leasedUntil: began + this.leaseMs, outcome: '' }
     this.abort(this.held.get(id), 'LOST', 'the task has a newer attempt')
@@ -154,6 +174,50 @@ export class TaskWorker {
     this.end(attempt, outcome)
     this.finished.push(attempt)
     queueMicrotask(() => this.advance()) // attempts that end together share a report
+  }
+
+  /** @type {(attempt: Attempt, report: object) => void} */
+  noteProgress(attempt, report) {
+    if (attempt.outcome) return
+    try {
+      const json = encode(report)
+      if (new TextEncoder().encode(json).length > PROGRESS_BYTES_MAX) throw failure('TOO_LARGE', 'the value is larger than 4,096 bytes')
+      attempt.progress = json
+    } catch (/** @type {any} */ error) {
+      this.progressRefused(attempt, error)
+    }
+    if (!this.pacing) this.paceProgress()
+  }
+
+  async paceProgress() {
+    this.pacing = true
+    for (let unsent; (unsent = [...this.held.values()].filter(one => one.progress && !one.outcome)).length > 0;) {
+      await this.sendProgress(unsent)
+      await this.engine.pause(PROGRESS_MS * Math.ceil(unsent.length / PROGRESS_REPORTS_MAX))
+    }
+    this.pacing = false
+  }
+
+  /** @type {(attempts: Attempt[]) => Promise<void>} */
+  async sendProgress(attempts) {
+    for (let at = 0; at < attempts.length; at += PROGRESS_REPORTS_MAX) {
+      const batch = attempts.slice(at, at + PROGRESS_REPORTS_MAX).filter(one => one.progress), reports = batch.map(one => one.progress)
+      if (batch.length === 0) continue
+      const { value, error } = await this.repeat('progress', `[[${reports}]]`, code => !TEMPORARY.includes(code))
+        .then(({ value }) => ({ value, error: undefined }), error => ({ value: [], error }))
+      for (const [i, one] of batch.entries()) {
+        const refusal = error ?? value[i]
+        if (batch.length > 1 && UNACCEPTABLE.includes(error?.code)) await this.sendProgress([one])
+        else if (refusal?.code && refusal.code !== 'CLOSED') this.progressRefused(one, refusal)
+        if (one.progress === reports[i]) one.progress = undefined
+      }
+    }
+  }
+
+  /** @type {(attempt: Attempt, error: { code: string, message: string }) => void} */
+  progressRefused(attempt, { code, message }) {
+    if (!this.refusals.has(code)) this.tell(attempt, code, `its progress was refused: ${message}`)
+    this.refusals.add(code)
   }
 
   /** @type {(task: Task, code: string, detail: unknown) => void} */
@@ -215,9 +279,44 @@ export class TaskWorker {
     this.reporting = true
     let length = 0
     const batch = this.finished.splice(0, this.finished.filter((one, i) => (length += one.outcome.length) <= REPORT_LENGTH || i === 0).length)
-    await this.report(batch)
+    if (batch.some(one => one.progress)) await this.sendProgress(batch)
+    const most = Math.min(this.freeSlots() + batch.length, this.concurrency)
+    await (this.taking || this.stopping || most < 1 || now() < this.exchangeAt ? this.report(batch) : this.exchange(batch, most))
     this.reporting = false
     this.advance()
+  }
+
+  /**
+   * Reports outcomes, and fills their slots in the same log entry. Even if no task is ready, that saves the entry of `done`.
+   * @type {(batch: Attempt[], most: number) => Promise<void>}
+   */
+  exchange(batch, most) {
+    const take = this.beginTake()
+    return this.repeat('exchange', `[[${batch.map(one => one.outcome)}],"${take.lease}",${most}]`, () => true, batch).then(({ value }) => {
+      this.checkCounted(batch, value[0])
+      this.release(batch)
+      this.endTake(take, value[1])
+    }, error => {
+      if (error.code === 'UNKNOWN_COMMAND') this.exchangeAt = now() + NO_EXCHANGE_MS
+      if (batch[0].repeated) this.take(take)
+      else this.taking = false
+      return this.report(batch)
+    })
+  }
+
+  /** @type {(batch: Attempt[], counted: boolean[]) => void} */
+  checkCounted(batch, counted) {
+    for (const [i, one] of batch.entries()) {
+      // While the lease holds, the answer false to a repetition means that the first report has counted.
+      if (counted[i] || one.error || one.repeated && now() < Math.min(one.leasedUntil, one.deadline)) continue
+      this.tell(one, 'NOT_COUNTED', `the task had already ended, so its result ${one.repeated ? 'may not have counted' : 'did not count'}`)
+    }
+  }
+
+  /** @param {Attempt[]} batch */
+  release(batch) {
+    for (const one of batch) if (this.held.get(one.task.id) === one) this.held.delete(one.task.id)
+    this.busy -= batch.length
   }
 
   /** @type {(batch: Attempt[]) => Promise<void>} */
@@ -225,11 +324,7 @@ export class TaskWorker {
     try {
       const { value: counted } = await this.repeat('report', `[[${batch.map(one => one.outcome)}]]`,
         code => UNACCEPTABLE.includes(code) || code === 'QUOTA' || this.stopping && (code === 'DENIED' || code === 'UNKNOWN_COMMAND'), batch)
-      for (const [i, one] of batch.entries()) {
-        // While the lease holds, the answer false to a repetition means that the first report has counted.
-        if (counted[i] || one.error || one.repeated && now() < Math.min(one.leasedUntil, one.deadline)) continue
-        this.tell(one, 'NOT_COUNTED', `the task had already ended, so its result ${one.repeated ? 'may not have counted' : 'did not count'}`)
-      }
+      this.checkCounted(batch, counted)
     } catch (/** @type {any} */ error) {
       const isRefused = UNACCEPTABLE.includes(error.code), isFull = error.code === 'QUOTA' && !this.disposed
       if ((isRefused || isFull) && batch.length > 1) return void await Promise.all(batch.map(one => this.report([one])))
@@ -240,8 +335,7 @@ export class TaskWorker {
       }
       for (const one of batch) this.tell(one, error.code, `the outcome was not reported: ${error.message}`)
     }
-    for (const one of batch) if (this.held.get(one.task.id) === one) this.held.delete(one.task.id)
-    this.busy -= batch.length
+    this.release(batch)
   }
 
   /**

@@ -6,13 +6,14 @@ whatever accumulates meanwhile forms the next batch. The calls are idempotent, s
 import asyncio
 import contextlib
 import dataclasses
+import functools
 import itertools
 import logging
 import math
 import secrets
 import threading
 from time import monotonic
-from typing import Any, Awaitable, Callable, Coroutine, NamedTuple, Sequence
+from typing import Any, Awaitable, Callable, Coroutine, Iterator, NamedTuple, Sequence
 
 from ._connection import Signal, back_off
 from ._link import Link
@@ -25,6 +26,10 @@ HUNG_SECONDS = 1  # after its timeout, a handler has this long to end
 HUNG_MAX = 100  # hung handlers that take no slot
 OUTAGE_SECONDS = 2  # longer than a failover
 QUIET_SECONDS = 10  # without on_error, a worker logs each code of a failed attempt once in this time
+NO_EXCHANGE_SECONDS = 60  # a cluster that lacks `exchange` may be upgraded meanwhile
+PROGRESS_SECONDS = 0.25  # between two calls of `progress`
+PROGRESS_REPORTS_MAX = 100  # in one call
+PROGRESS_BYTES_MAX = 20_000  # of a report as JSON, so that a call stays below 2 MiB; the node checks the packed size
 OUTAGE = {'NO_LEADER', 'TIMEOUT', 'LOST'}
 UNACCEPTABLE = {'BAD_ARGS', 'BAD_REQUEST', 'TOO_LARGE', 'BUDGET'}  # a report would be refused again because of its contents
 
@@ -33,12 +38,14 @@ class Task(NamedTuple):
     """An attempt, from 1. `key` is the same in every attempt, so that the other side can drop duplicates.
 
     `signal` is set when the attempt has timed out, was cancelled or has lost its lease, or the client is closed.
+    `progress(value)` tells the service how far the attempt is. It returns at once, in any thread, and only the latest value counts.
     """
     id: int
     key: str
     attempt: int
     signal: threading.Event
     traceparent: str | None = None  # of the command that ordered the task
+    progress: Callable[[Any], None] = lambda value: None
 
 
 class TaskError(Exception):
@@ -66,10 +73,18 @@ class _Attempt:
     runner: asyncio.Task[None] | None = None  # while the handler runs, if it can be cancelled
     outcome: str = ''  # as JSON
     error: dict[str, Any] | None = None  # of the outcome
+    progress: str = ''  # its latest report, as JSON; only the handler's thread writes it
+    answered_progress: str = ''
     hung: bool = False
     rejected: bool = False
     repeated: bool = False  # a report whose answer was lost may have counted
     pause: float = 0  # seconds before its last report, while the state is full
+
+
+class _Take(NamedTuple):
+    lease: str
+    began: float
+    ready: object
 
 
 class Worker:
@@ -90,6 +105,9 @@ class Worker:
         self._busy, self._stopping, self._changed = 0, False, Signal()
         self._hung = 0  # those of the busy attempts whose handlers run on after their timeouts
         self._ready: object = None  # a new object for each announcement of tasks
+        self._taking, self._exchange_at = False, 0.0
+        self._progressed = Signal()
+        self._refusals: set[str] = set()  # the codes with which progress was refused
         self._lease_seconds = math.inf
         self._last_code = ''  # an error that persists is passed to on_error only once
         self._in_outage = False  # likewise, although the codes of an outage vary
@@ -118,12 +136,13 @@ class Worker:
     async def _work(self) -> None:
         try:
             async with asyncio.TaskGroup() as group:
-                loops = [group.create_task(loop()) for loop in (self._follow, self._watch_link, self._renew, self._report_finished)]
-                while await self._changed.until(lambda: self._stopping or self._ready and self._free_slots() > 0):
+                loops = [group.create_task(loop()) for loop in
+                         (self._follow, self._watch_link, self._renew, self._report_finished, self._pace_progress)]
+                while await self._changed.until(lambda: self._stopping or self._ready and not self._taking and self._free_slots() > 0):
                     if self._stopping:
                         break
-                    await self._take()
-                await self._changed.until(lambda: self._busy == self._hung)
+                    await self._take(self._begin_take())
+                await self._changed.until(lambda: self._busy == self._hung and not self._taking)
                 for loop in loops:
                     loop.cancel()
         finally:
@@ -163,23 +182,79 @@ class Worker:
                 live.close()
             await back_off(failures)
 
-    async def _take(self) -> None:
-        ready, lease, began, answer = self._ready, secrets.token_urlsafe(16), monotonic(), {}
+    def _begin_take(self) -> _Take:
+        self._taking = True
+        return _Take(secrets.token_urlsafe(16), monotonic(), self._ready)
+
+    async def _take(self, take: _Take) -> None:
+        answer = {}
         with contextlib.suppress(Error):  # after a lost answer, the tasks are no longer ready, and only the same lease gets them
-            answer = await self._repeat('take', encode([lease, self._free_slots()]),
+            answer = await self._repeat('take', encode([take.lease, max(1, self._free_slots())]),
                                         lambda code: self._stopping or not self._ready and code not in TEMPORARY)
+        self._end_take(take, answer)
+
+    def _end_take(self, take: _Take, answer: dict[str, Any]) -> None:
+        self._taking = False
+        self._changed.notify()
         if not answer.get('tasks'):
-            self._ready = None if self._ready is ready else self._ready
+            self._ready = None if self._ready is take.ready else self._ready
             return
         self._lease_seconds, timeout = answer['lease_ms'] / 1000, answer['timeout_ms'] / 1000
         for taken in answer['tasks']:
             if older := self._held.get(taken['id']):
                 self._abort(older)
             task = Task(taken['id'], taken['key'], taken['attempt'], threading.Event(), taken.get('traceparent'))
-            attempt = self._held[task.id] = _Attempt(task, lease, began + timeout, began + self._lease_seconds)
+            attempt = self._held[task.id] = _Attempt(task, take.lease, take.began + timeout, take.began + self._lease_seconds)
+            attempt.task = task._replace(progress=functools.partial(self._note_progress, attempt, itertools.count(1)))
             self._spawn(self._run(attempt, taken.get('input'), timeout))
             self._busy += 1
-        self._changed.notify()
+
+    def _note_progress(self, attempt: _Attempt, numbers: Iterator[int], value: Any) -> None:
+        """Runs in the handler's thread."""
+        if attempt.outcome:
+            return
+        task, call_soon = attempt.task, self._link.loop.call_soon_threadsafe
+        with contextlib.suppress(RuntimeError):  # the loop is closed
+            try:
+                report = encode({'id': task.id, 'key': task.key, 'attempt': task.attempt, 'number': next(numbers), 'value': value})
+                if len(report.encode()) > PROGRESS_BYTES_MAX:
+                    raise Error('TOO_LARGE', 'the value is larger than 4,096 bytes')
+            except Error as error:
+                call_soon(self._progress_refused, attempt, error.code, error.message)
+                return
+            previous, attempt.progress = attempt.progress, report
+            if previous == attempt.answered_progress:  # otherwise the loop looks again anyway
+                call_soon(self._progressed.notify)
+
+    async def _pace_progress(self) -> None:
+        def unsent() -> list[_Attempt]:
+            return [one for one in self._held.values() if one.progress != one.answered_progress and not one.outcome]
+
+        while await self._progressed.until(unsent):
+            attempts = unsent()
+            await self._send_progress(attempts)
+            await asyncio.sleep(PROGRESS_SECONDS * math.ceil(len(attempts) / PROGRESS_REPORTS_MAX))
+
+    async def _send_progress(self, attempts: list[_Attempt]) -> None:
+        unsent = [(one, one.progress) for one in attempts if one.progress != one.answered_progress]
+        while batch := unsent[:PROGRESS_REPORTS_MAX]:
+            del unsent[:PROGRESS_REPORTS_MAX]
+            try:
+                answers = await self._repeat('progress', f'[[{",".join(report for _, report in batch)}]]', lambda code: code not in TEMPORARY)
+            except Error as error:
+                if error.code in UNACCEPTABLE and len(batch) > 1:
+                    await asyncio.gather(*(self._send_progress([one]) for one, _ in batch))
+                    continue
+                answers = [error.code != 'CLOSED' and {'code': error.code, 'message': error.message}] * len(batch)
+            for (one, report), answer in zip(batch, answers):
+                one.answered_progress = report
+                if isinstance(answer, dict):
+                    self._progress_refused(one, answer['code'], answer['message'])
+
+    def _progress_refused(self, attempt: _Attempt, code: str, message: str) -> None:
+        if code not in self._refusals:
+            self._refusals.add(code)
+            self._tell(attempt, code, f'its progress was refused: {message}')
 
     async def _run(self, attempt: _Attempt, input: Any, timeout: float) -> None:
         timer: asyncio.TimerHandle
@@ -257,19 +332,41 @@ class Worker:
         while await self._changed.until(lambda: self._finished):
             count = max(1, sum(length <= REPORT_LENGTH for length in itertools.accumulate(len(one.outcome) for one in self._finished)))
             batch, self._finished = self._finished[:count], self._finished[count:]
-            await self._report(batch)
+            await self._send_progress(batch)
+            most = min(self._free_slots() + len(batch), self._concurrency)
+            may_take = not (self._taking or self._stopping) and most > 0 and monotonic() >= self._exchange_at
+            await (self._exchange(batch, most) if may_take else self._report(batch))
+
+    async def _exchange(self, batch: list[_Attempt], most: int) -> None:
+        """Reports outcomes, and fills their slots in the same log entry. Even if no task is ready, that saves the entry of `done`."""
+        take, outcomes = self._begin_take(), ','.join(one.outcome for one in batch)
+        try:
+            counted, taken = await self._repeat('exchange', f'[[{outcomes}],"{take.lease}",{most}]', lambda code: True, batch)
+        except Error as error:
+            if error.code == 'UNKNOWN_COMMAND':
+                self._exchange_at = monotonic() + NO_EXCHANGE_SECONDS
+            self._taking = batch[0].repeated
+            if self._taking:
+                self._link.spawn(self._take(take))
+            self._changed.notify()
+            return await self._report(batch)
+        self._check_counted(batch, counted)
+        self._release(batch)
+        self._end_take(take, taken)
+
+    def _check_counted(self, batch: list[_Attempt], answer: list[bool]) -> None:
+        for one, counted in zip(batch, answer):
+            # While the lease holds, the answer false to a repetition means that the first report has counted.
+            if not (counted or one.error or one.repeated and monotonic() < min(one.leased_until, one.deadline)):
+                verdict = 'may not have counted' if one.repeated else 'did not count'
+                self._tell(one, 'NOT_COUNTED', f'the task had already ended, so its result {verdict}')
 
     async def _report(self, batch: list[_Attempt]) -> None:
         def is_final(code: str) -> bool:
             return code in UNACCEPTABLE or code in ('QUOTA', 'CLOSED') or self._stopping and code in ('DENIED', 'UNKNOWN_COMMAND')
 
         try:
-            answer = await self._repeat('report', f'[[{",".join(one.outcome for one in batch)}]]', is_final, batch)
-            for one, counted in zip(batch, answer):
-                # While the lease holds, the answer false to a repetition means that the first report has counted.
-                if not (counted or one.error or one.repeated and monotonic() < min(one.leased_until, one.deadline)):
-                    verdict = 'may not have counted' if one.repeated else 'did not count'
-                    self._tell(one, 'NOT_COUNTED', f'the task had already ended, so its result {verdict}')
+            self._check_counted(batch, await self._repeat('report', f'[[{",".join(one.outcome for one in batch)}]]', is_final, batch))
         except Error as error:
             if (error.code in UNACCEPTABLE or error.code == 'QUOTA') and len(batch) > 1:
                 await asyncio.gather(*(self._report([one]) for one in batch))
@@ -282,6 +379,9 @@ class Worker:
                 return await self._report(batch)
             for one in batch:
                 self._tell(one, error.code, f'the outcome was not reported: {error.message}')
+        self._release(batch)
+
+    def _release(self, batch: list[_Attempt]) -> None:
         for one in batch:
             self._abort(one)  # its handler has ended, so this only ends the renewals
         self._busy -= len(batch)
