@@ -16,7 +16,7 @@ function dev_types.checker(cli)
     local path, shape = service_types.path(built.path), built.shape
     local stored = text_file.read(path)
     if not (stored and stored:find(GENERATED, 1, true)) then return end
-    local is_stale = stored ~= service_types.write(shape.name, shape.state, shape.vars, shape.classes)
+    local is_stale = stored ~= service_types.write(shape.name, shape.state, shape.vars, shape.classes, next(shape.tasks) and built.bundle)
     if is_stale and stored ~= reported[path] then
       cli.say_verbatim('note: ', path, ' is out of date; to renew it, run: tidelock types ', quote(built.path))
     end

@@ -179,7 +179,9 @@ function export.run(options, rest, cli)
   if doubt then cli.stop(6, doubt, '. To export the rows as they were, add --unmigrated. ', NO_MIGRATION) end
   if options.from then cli.say('note: ', describe_version(bundle, mount)) end
   flush(rows, cli)
-  if kind == 'CSV' then rows = to_csv(rows, (assert(deploy.shape(bundle)).state or {})[map] or nil, format == 'spreadsheet', cli)
+  if kind == 'CSV' then
+    local state = assert(deploy.shape(bundle)).state or {}
+    rows = to_csv(rows, state[map] and require 'internal.schema'.row(state[map], state) or nil, format == 'spreadsheet', cli)
   elseif kind == 'JSON' then rows = to_array(rows, cli) end
   deliver(rows, path, cli)
   if (ENDINGS[ending] or kind) ~= kind then

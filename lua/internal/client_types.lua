@@ -57,7 +57,7 @@ local ts_type
 local function ts_record(fields, is_argument, open)
   local out = {}
   for i, field in ipairs(fields) do
-    local optional = field.optional or field.rest
+    local optional = field.optional or field.rest or field.default ~= nil
     out[i] = ('%s%s: %s%s'):format(field.name:match '^[%a_][%w_]*$' or quote(field.name), optional and '?' or '', ts_type(field, is_argument),
       optional and is_argument and ' | null' or '')
   end
@@ -129,6 +129,12 @@ function client_types.ts(services)
       end
       add('    }')
     end
+    if service.tasks then add('    tasks: {') end
+    for name, task in sorted_pairs(service.tasks) do
+      add('      %s: {\n        input: %s\n        result: %s\n      }', quote(name), task.input and ts_type(task.input, false) or 'any',
+        task.result and ts_type(task.result, false) or 'unknown')
+    end
+    if service.tasks then add('    }') end
     add('  }')
   end
   return table.concat(out, '\n') .. '\n}\n'
@@ -144,9 +150,9 @@ from __future__ import annotations
 import typing as T
 
 if T.TYPE_CHECKING:
-    from tidelock import Client, Stream
-    from tidelock.aio import Client as AsyncClient, Stream as AsyncStream]]
-local PYTHON_GLOBALS = 'T Client Stream AsyncClient AsyncStream Services AsyncServices None True False'
+    from tidelock import Client, Stream, Task, Worker
+    from tidelock.aio import Client as AsyncClient, Stream as AsyncStream, Worker as AsyncWorker]]
+local PYTHON_GLOBALS = 'T Client Stream Task Worker AsyncClient AsyncStream AsyncWorker Services AsyncServices None True False'
 local PYTHON_RESERVED = 'and as assert async await break class continue def del elif else except finally for from global if import in is '
   .. 'lambda nonlocal not or pass raise return try while with yield self bool float int str __debug__'
 local PYTHON_WRAPPERS = { list = 'T.List[%s]', map = 'T.Dict[str, %s]', optional = 'T.Optional[%s]' }
@@ -176,23 +182,25 @@ local function camel_case(name) return (('_' .. name):gsub('_+(%w)', string.uppe
 -- Returns a type, and adds a TypedDict for each record in it. The functional syntax allows any names of fields.
 ---@param module client_types.module
 ---@param field table
----@param class? string the name for a record; nil: the field is an argument
+---@param class string the name for a record
+---@param is_argument? boolean
 ---@return string
-local function python_type(module, field, class)
+local function python_type(module, field, class, is_argument)
   if field.of then return (PYTHON_WRAPPERS[field.type] or 'T.Any'):format(python_type(module, field.of, class)) end
-  local name = field.enum and 'T.Literal[' .. quote_all(field.enum, ', ') .. ']' or not class and field.type == 'ms' and 'T.Union[int, str]'
+  local name = field.enum and 'T.Literal[' .. quote_all(field.enum, ', ') .. ']'
+    or is_argument and field.type == 'ms' and 'T.Union[int, str]'
     or field.type == 'nil' and 'None' or schema.type(field.type).python or 'T.Any'
-  if field.fields and class then
+  if field.fields then
     local lines = {}
     name = module.global(class)
     for i, one in ipairs(field.fields) do
       local inner = python_type(module, one, class .. camel_case(one.name))
-      lines[i] = ('    %s: %s,\n'):format(quote(one.name), one.optional and 'T.NotRequired[' .. inner .. ']' or inner)
+      lines[i] = ('    %s: %s,\n'):format(quote(one.name), (one.optional or one.default ~= nil) and 'T.NotRequired[' .. inner .. ']' or inner)
     end
     module.blocks[#module.blocks + 1] = ('%s = T.TypedDict(%s, {\n%s})'):format(name, quote(name), table.concat(lines))
   end
-  if field.list and not class and name == 'str' then return 'T.Union[T.List[str], T.Tuple[str, ...]]' end -- a str is a Sequence[str] too
-  return field.list and (class and 'T.List[%s]' or 'T.Sequence[%s]'):format(name) or name
+  if field.list and is_argument and name == 'str' then return 'T.Union[T.List[str], T.Tuple[str, ...]]' end -- a str is a Sequence[str] too
+  return field.list and (is_argument and 'T.Sequence[%s]' or 'T.List[%s]'):format(name) or name
 end
 
 -- Returns the parameters of a method, and the arguments of its call. All go by position, where None omits an optional one.
@@ -203,7 +211,7 @@ end
 local function python_signature(module, name, args)
   local parameters, passed, identifier = { 'self' }, { quote(name) }, new_scope(PYTHON_RESERVED)
   for i, arg in ipairs(args or { { name = 'args', type = 'any', rest = true } }) do
-    local kind = python_type(module, arg)
+    local kind = python_type(module, arg, camel_case(name:gsub('%.', '_') .. '_' .. arg.name), true)
     passed[i + 1] = (arg.rest and '*' or '') .. identifier(arg.name)
     parameters[i + 1] = passed[i + 1] .. ': ' .. (arg.optional and not arg.rest and 'T.Optional[' .. kind .. '] = None' or kind)
   end
@@ -217,6 +225,8 @@ local PYTHON_CALLS = {
   Async = '    async def %s(%s) -> %s:\n%s        return T.cast(%s, await self._db.call(%s))',
 }
 local PYTHON_LIVE = '    def %s(%s) -> %sStream[%s]:\n%s        return self._db.live(%s)'
+local PYTHON_WORK = '    def %s(self, handler: T.Callable[[%s, Task], %s], **options: T.Any) -> %sWorker:\n'
+  .. '        return self._db.work(%s, handler, **options)'
 
 -- Returns a description of each method of a service, and adds the types of their results.
 ---@param module client_types.module
@@ -234,6 +244,12 @@ local function python_methods(module, mount, service)
     end
   end
   for _, method in ipairs(methods) do method.live = method.is_query and identifier(method.name .. '_live') end
+  for name, task in sorted_pairs(service.tasks) do
+    local class = camel_case(mount .. '_' .. name) .. 'Task'
+    methods[#methods + 1] = { name = identifier(name .. '_work'), task = quote(mount .. '.' .. name),
+      input = task.input and python_type(module, task.input, class .. 'Input') or 'T.Any',
+      result = task.result and python_type(module, task.result, class .. 'Result') or 'T.Any' }
+  end
   return methods
 end
 
@@ -252,7 +268,9 @@ function client_types.python(services)
       local class = module.global(prefix .. camel_case(mount))
       local parts = { PYTHON_CLASS:format(class, prefix, 'self._db = db') }
       for _, m in ipairs(methods) do
-        parts[#parts + 1] = PYTHON_CALLS[prefix]:format(m.name, m.parameters, m.result, m.help, m.result, m.passed)
+        local awaited = prefix == '' and m.result or 'T.Awaitable[' .. m.result .. ']'
+        parts[#parts + 1] = m.task and PYTHON_WORK:format(m.name, m.input, awaited, prefix, m.task)
+          or PYTHON_CALLS[prefix]:format(m.name, m.parameters, m.result, m.help, m.result, m.passed)
         parts[#parts + 1] = m.live and PYTHON_LIVE:format(m.live, m.parameters, prefix, m.result, m.help, m.passed) or nil
       end
       add(table.concat(parts, '\n\n'))

@@ -2,6 +2,7 @@
 --
 --   local text = require 'internal.service_types'.write('stock', { counts = 'map', users = 'name age:int [email]' })
 local api, deploy, schema = require 'tidelock.api', require 'internal.deploy', require 'internal.schema'
+local node, wire = require 'tidelock.node', require 'tidelock.wire'
 local quote, sorted = require 'internal.escape'.lua, require 'internal.names'.sorted
 
 local service_types = {}
@@ -56,6 +57,14 @@ function service_types.class(map, class, out)
   out[#out + 1] = table.concat(lines, '\n')
 end
 
+local LAYERS = { list = '(%s)[]', map = 'table<string, %s>', optional = '%s|nil' }
+
+-- As type_of, for a task's input or result in the interface of a service.
+local function layered_type(field, class, out)
+  if field.of then return LAYERS[field.type]:format(layered_type(field.of, class, out)) end
+  return field.type == 'nil' and 'nil' or type_of(schema.arrange(field), class, out)
+end
+
 --- Returns the LuaCATS type of a member of tidelock.api.
 ---@param member { type: string }
 ---@param row? string the type of the map's rows, if it declares them
@@ -87,8 +96,9 @@ end
 ---@param state table<string, string|any>
 ---@param vars? table<string, string> the Lua type of each variable's initial value
 ---@param classes? table<string, any> the maps whose rows have methods, which no schema names
+---@param bundle? string the service, for the types of its tasks
 ---@return string
-function service_types.write(service, state, vars, classes)
+function service_types.write(service, state, vars, classes, bundle)
   local out, db, members = {}, { ('---@class %s.db'):format(service) }, { ('---@class %s.ctx.state'):format(service) }
   for _, name in ipairs(sorted(vars or {})) do -- false and nil stand for "none", so such a variable may get any value
     members[#members + 1] = field_line(name, (vars[name] == 'boolean' or vars[name] == 'nil') and 'any' or vars[name])
@@ -96,13 +106,21 @@ function service_types.write(service, state, vars, classes)
   for _, map in ipairs(sorted(state)) do
     local class, row = service .. '.' .. map, 'any'
     if type(state[map]) == 'string' then
-      row = type_of(schema.row(state[map]), class .. '.row', out)
+      row = type_of(schema.row(state[map], state), class .. '.row', out)
       if map == 'db' or map == 'ctx' or class == 'string.buffer' then class = class .. '.map' end -- taken below, or by LuaJIT
       out[#out + 1] = ('---@class %s: tidelock.map\n%s'):format(class, service_types.members('map', class, row))
     end
     db[#db + 1] = field_line(map, type(state[map]) == 'string' and class or 'tidelock.map')
     if map ~= 'vars' or not next(vars or {}) then
       members[#members + 1] = field_line(map, ('table<tidelock.key, %s>'):format(classes and classes[map] ~= nil and 'any' or row))
+    end
+  end
+  local tasks = bundle and select(2, wire.unpack(assert(node.describe(bundle, true)))).tasks or {}
+  for _, task in ipairs(sorted(tasks)) do
+    for _, part in ipairs(sorted(tasks[task])) do
+      local alias = ('%s.%s.%s'):format(service, task, part)
+      local text = layered_type(tasks[task][part], alias .. '_fields', out)
+      out[#out + 1] = ('---@alias %s %s'):format(alias, text)
     end
   end
   out[#out + 1] = table.concat(db, '\n')
@@ -136,7 +154,8 @@ function service_types.write_beside(path)
   end
   local out, bad = io.open(to, 'wb')
   if not out then return nil, bad end
-  local written, unwritten = out:write(service_types.write(built.shape.name, built.shape.state, built.shape.vars, built.shape.classes))
+  local shape, bundle = built.shape, next(built.shape.tasks) and built.bundle
+  local written, unwritten = out:write(service_types.write(shape.name, shape.state, shape.vars, shape.classes, bundle))
   local closed, late = out:close()
   if written and closed then return to end
   if not old then os.remove(to) end

@@ -5,7 +5,7 @@ local C = core.load 'script/module/args.h'
 local function declared(text)
   if not text then return nil end
   local parsed, out = core.ffi.new 'struct args *[1]', core.buffer()
-  assert(C.args_parse(core.slice(text), C.RUNTIME_NEWEST, parsed, out) == 0, core.buffer_text(out))
+  assert(C.args_parse(core.slice(text), { rules = C.RUNTIME_NEWEST }, parsed, out) == 0, core.buffer_text(out))
   C.args_describe(parsed[0], out)
   C.args_free(parsed[0])
   local list, at = machine.unpack(core.buffer_text(out)), 0

@@ -68,18 +68,20 @@ static void set_types(lua_State *L)
     lua_setfield(L, -2, "types");
 }
 
-/* describe('args' or 'row', declaration) -> its MessagePack, as in the interface that a node reports; or nil, why */
+/* describe('args' or 'row', declaration[, module]) -> its MessagePack, as in the interface that a node reports; or nil, why */
 static int api_describe(lua_State *L)
 {
     const bool is_row = luaL_checkoption(L, 1, NULL, (const char *const[]){"args", "row", NULL}) == 1;
     const struct slice text = slice_text(luaL_checkstring(L, 2));
+    const struct type_scope scope = {.rules = RUNTIME_NEWEST, .L = lua_istable(L, 3) ? L : NULL, .module = 3};
+    lua_settop(L, 3);
     struct buffer out = {0};
     struct args *args = NULL;
     struct row_schema *row = NULL;
-    if (is_row && row_schema_parse(text, "row", RUNTIME_NEWEST, &row, &out) == STATUS_OK) {
+    if (is_row && row_schema_parse(text, "row", scope, &row, &out) == STATUS_OK) {
         row_schema_describe(row, true, &out);
         row_schema_free(row);
-    } else if (!is_row && args_parse(text, RUNTIME_NEWEST, &args, &out) == STATUS_OK) {
+    } else if (!is_row && args_parse(text, scope, &args, &out) == STATUS_OK) {
         args_describe(args, &out);
         args_free(args);
     } else {
@@ -87,7 +89,7 @@ static int api_describe(lua_State *L)
     }
     lua_pushlstring(L, (const char *)out.data, out.size);
     buffer_close(&out);
-    return lua_gettop(L) - 2;
+    return lua_gettop(L) - 3;
 }
 
 int bind_api(lua_State *L)

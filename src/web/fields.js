@@ -14,7 +14,8 @@ function boundsOf({ type, least, most }) {
 function hintOf(arg) {
   if (arg.hint) return arg.hint
   const kind = arg.list ? 'list in JSON' : arg.rest ? 'several, or a list in JSON' : KINDS[arg.type]
-  return [kind, boundsOf(arg), arg.optional && arg.default === undefined && 'optional'].filter(Boolean).join(', ')
+  const fields = arg.fields?.map(one => one.optional || one.default !== undefined ? `[${one.name}]` : one.name).join(' ')
+  return [fields ? `${kind} with ${fields}` : kind, boundsOf(arg), arg.optional && arg.default === undefined && 'optional'].filter(Boolean).join(', ')
 }
 
 function isJson(text) {

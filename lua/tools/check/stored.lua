@@ -39,7 +39,7 @@ function stored.schema(module, map)
   local state = type(module.table.state) == 'table' and module.table.state[map]
   if type(state) ~= 'table' or type(state.row) ~= 'string' then return nil end
   module.rows = module.rows or {}
-  module.rows[map] = module.rows[map] or declarations.row(state.row)
+  module.rows[map] = module.rows[map] or declarations.row(state.row, module.table.state)
   return module.rows[map].fields and module.rows[map] or nil
 end
 
@@ -114,15 +114,18 @@ local function indexes_of(declared)
   return out
 end
 
--- Whether the schema of a map requires this field, or has a default for it or for one inside it.
-local function is_guaranteed(declared, field)
-  if type(declared.row) ~= 'string' then return false end
-  local fields = declarations.row(declared.row).fields or {}
-  if fields[field] and not fields[field].optional then return true end
-  for word in declared.row:gmatch '%S+' do
-    if word:find '=' and word:match '^[^.:=%[]+' == field then return true end
+-- Whether a field has a default, or one inside it has.
+local function has_default(field)
+  for _, inside in pairs(field.fields or {}) do
+    if has_default(inside) then return true end
   end
-  return false
+  return field.default ~= nil
+end
+
+-- Whether the schema of a map requires this field, or has a default for it or for one inside it.
+local function is_guaranteed(state, declared, name)
+  local field = type(declared.row) == 'string' and (declarations.row(declared.row, state).fields or {})[name]
+  return field and (not field.optional or has_default(field))
 end
 
 --- Reports each index that stays empty, because no row of the map has its field.
@@ -139,7 +142,7 @@ function stored.look(all, state)
       local there = map.copied and all.names or map.names
       for index, fields in pairs(indexes_of(declared)) do
         for _, field in ipairs(fields) do
-          if not there[field] and not is_guaranteed(declared, field) then
+          if not there[field] and not is_guaranteed(state, declared, field) then
             local text = ("no row that is put into the map '%s' has the field '%s' of its index '%s'; %s"):format(name, field, index,
               next(there) and words.instead(field, there) or 'put a table with this field')
             found[#found + 1] = { key = text, file = map.file, line = map.line, text = text, kind = 'index' }

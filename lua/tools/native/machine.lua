@@ -270,11 +270,12 @@ end
 function methods:remark() return native.string(C.machine_take_warning(self.m)) end
 
 -- Returns how a packed answer differs from the `returns` of its command or query; nil: it does not.
+-- With a `task`, `name` is its mount, and the answer is a worker's result.
 local mismatch = native.buffer()
-function methods:answer_mismatch(name, bytes)
+function methods:answer_mismatch(name, bytes, task)
   mismatch.size = 0
-  if C.machine_check_answer(self.m, native.slice(name), native.slice(bytes), mismatch) then return nil end
-  return name .. ': ' .. native.text(mismatch)
+  if C.machine_check_answer(self.m, native.slice(name), task, native.slice(bytes), mismatch) then return nil end
+  return name .. (task and '.' .. task or '') .. ': ' .. native.text(mismatch)
 end
 
 -- Returns the bytes that the format wrote into a snapshot which is known to be intact.

@@ -17,7 +17,7 @@ bool row_check(lua_State *L, const struct use *use, int at);
  * readable [-0, +0]. */
 void row_check_upgraded(lua_State *L, const struct vm_map *map, bool was_converted);
 
-/* Like args_push, for a call to `receiver`: a null field of an argument is absent if one of the receiver's schemas
+/* Like args_push, for a call to `receiver`: a null field of an argument is absent if `args` or one of the receiver's schemas
  * declares an optional field of that name. Many JSON encoders send a missing field as null. */
 int row_check_push_args(lua_State *L, const struct vm_mount *receiver, const struct args *args, struct slice list,
                         char *why);

@@ -13,6 +13,7 @@
 #include "script/module/args.h"
 #include "script/module/compile.h"
 #include "script/module/edition.h"
+#include "script/module/result_schema.h"
 #include "script/module/schedule.h"
 #include "script/module/time_zones.h"
 
@@ -48,8 +49,14 @@ struct vm_timer {
     struct schedule schedule;
 };
 
+/* A task that declares its input or its result. */
+struct vm_task {
+    char name[64];
+    struct result_schema *input, *result; /* NULL: not declared */
+    bool simulates;
+};
+
 struct vm_index;
-struct row_schema;
 
 /* A map of the module: on_expire is told of its rows. */
 struct vm_map {
@@ -110,6 +117,8 @@ struct vm_mount {
     size_t work_maps_count; /* internal maps, which follow the module's own in `maps` (script/host/work.h) */
     struct vm_timer *work;  /* internal timers and hooks; NULL: the module has neither tasks nor flows */
     size_t work_count;
+    struct vm_task *typed_tasks; /* by name */
+    size_t typed_tasks_count;
     uint32_t
         tasks_map; /* the numbers of the maps whose rows reserve space (script/host/state_limit.h); 0: none do */
     uint32_t flows_map;
@@ -175,6 +184,10 @@ void vm_function_add(struct vm *vm, struct vm_function *function);
 
 /* Frees a mount that is in no list, of a state that has ended. */
 void vm_mount_free(struct vm_mount *mount);
+
+/* As result_schema_parse, with the row that a lone "@" names, if the mount has it. NULL: invalid. */
+struct result_schema *vm_parse_result(const struct vm_mount *mount, struct slice text, enum result_use use,
+                                      struct type_scope scope, struct buffer *why);
 
 /* mount.c: from runtime 3 on, copies the module that bundle_load has loaded, once its functions have pristine_ref. */
 void vm_take_pristine(lua_State *L, struct vm_mount *mount);

@@ -8,7 +8,7 @@
 
 #include "script/host/vm_private.h"
 
-enum { WORK_MAPS_MAX = 12 };
+enum { WORK_MAPS_MAX = 12, WORK_PAYLOAD_BYTES = 256 * 1024 };
 
 /* Applies the library to the module at `module`, if that declares tasks or flows. Raises if it refuses the module [-0, +0]. */
 void work_load(lua_State *L, struct vm_mount *mount, int module,
@@ -31,5 +31,8 @@ static inline struct slice work_string(lua_State *L, int at)
 /* task_rows.c and history_rows.c: further functions of the library's table `host`. */
 extern const luaL_Reg task_row_functions[];
 extern const luaL_Reg history_functions[];
+
+/* task_types.c: likewise, with the mount as their upvalue. */
+extern const luaL_Reg task_type_functions[];
 
 #endif

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "script/language/runtime.h"
 #include "script/module/args_private.h"
+#include "script/module/row_schema_private.h"
 #include "wire/json_read.h"
 #include "wire/scalar.h"
 
@@ -17,8 +18,10 @@ void args_free(struct args *args)
 {
     if (args == NULL)
         return;
-    for (size_t i = 0; i < args->count; i++)
+    for (size_t i = 0; i < args->count; i++) {
         buffer_close(&args->list[i].standard);
+        row_schema_free(args->list[i].fields);
+    }
     buffer_close(&args->declaration);
     mem_free(args);
 }
@@ -156,6 +159,8 @@ static bool parse_word(struct arg *arg, struct slice word, uint64_t rules, struc
     const char *wrong = rules < 2 ? take_plain(arg, &rest) : take_type(arg, &rest, rules);
     if (wrong != NULL)
         return say(why, word, wrong);
+    if (word.data[0] == '@' && runtime_has(rules, RULE_ONE_TYPE_SYNTAX))
+        return say(why, word, "give it a name, as in job:@jobs");
     if (!is_name(rest))
         return say(why, word, "a name is made of a-z, 0-9 and _");
     memcpy(arg->name, rest.data, rest.size);
@@ -172,7 +177,67 @@ static bool parse_word(struct arg *arg, struct slice word, uint64_t rules, struc
     return true;
 }
 
-static enum status parse(struct slice text, uint64_t rules, bool spaces_only, struct args **parsed,
+/* Returns the name of the argument that a word belongs to. */
+static struct slice name_in(struct slice word)
+{
+    const size_t bracket = word.data[0] == '[';
+    return slice_make(word.data + bracket, type_name_size(slice_make(word.data + bracket, word.size - bracket)));
+}
+
+/* Appends the words of the argument `name`. Returns whether one of them has a field or a reference. */
+static bool gather(struct slice text, bool spaces_only, struct slice name, struct buffer *words)
+{
+    bool has_fields = false;
+    for (struct slice word; (word = type_take_word(&text, spaces_only)).size > 0;) {
+        if (!slice_equal(name_in(word), name))
+            continue;
+        const uint8_t *const after = name_in(word).data + name.size;
+        char next[5] = "";
+        snprintf(next, sizeof next, "%.*s", (int)(word.data + word.size - after), (const char *)after);
+        const char *const step = strncmp(next, "[]", 2) == 0 ? next + 2 : next;
+        has_fields |= strncmp(next, ":@", 2) == 0 || (step[0] == '.' && step[1] != '.');
+        buffer_append(words, word.data, word.size);
+        buffer_append_byte(words, ' ');
+    }
+    return has_fields;
+}
+
+/* Parses an argument's words as a row with one field, and makes that field the row. */
+static bool parse_fields(struct arg *arg, struct slice words, struct type_scope scope, struct buffer *why)
+{
+    if (row_schema_parse(words, "args", scope, &arg->fields, why) != STATUS_OK || !arg->fields->spaces_only)
+        return false; /* args_parse tries the other separators itself */
+    struct row_field *const only = arg->fields->row.inside.list;
+    CHECK(arg->fields->row.inside.count == 1);
+    arg->fields->row = *only;
+    arg->type = only->type;
+    arg->optional = only->optional;
+    memcpy(arg->name, only->name, only->name_size);
+    mem_free(only);
+    return true;
+}
+
+/* Adds the argument that begins with `word`, unless an earlier word has added it with all its fields. */
+static bool add_argument(struct args *args, struct slice word, struct type_scope scope, struct buffer *why)
+{
+    const struct slice name = name_in(word);
+    for (size_t i = 0; i < args->count; i++)
+        if (args->list[i].fields != NULL && slice_equal(slice_text(args->list[i].name), name))
+            return true;
+    if (args->count == ARGS_MAX)
+        return say(why, word, "too many arguments");
+    struct arg *const arg = &args->list[args->count++];
+    struct buffer words = {0};
+    const bool has_fields = runtime_has(scope.rules, RULE_ONE_TYPE_SYNTAX) && is_name(name) &&
+                            gather(buffer_slice(&args->declaration), args->spaces_only, name, &words);
+    const bool good =
+        has_fields ? parse_fields(arg, buffer_slice(&words), scope, why) : parse_word(arg, word, scope.rules, why);
+    buffer_close(&words);
+    const char *const misplaced = good ? check_place(args, arg) : NULL;
+    return good && (misplaced == NULL || say(why, word, misplaced));
+}
+
+static enum status parse(struct slice text, struct type_scope scope, bool spaces_only, struct args **parsed,
                          struct buffer *why)
 {
     struct args *args = mem_zalloc(1, sizeof *args);
@@ -181,15 +246,8 @@ static enum status parse(struct slice text, uint64_t rules, bool spaces_only, st
     args->spaces_only = spaces_only;
     buffer_append(&args->declaration, text.data, text.size);
     text = buffer_slice(&args->declaration);
-    while (good && (word = type_take_word(&text, spaces_only)).size > 0) {
-        if (args->count == ARGS_MAX)
-            good = say(why, word, "too many arguments");
-        else
-            good = parse_word(&args->list[args->count++], word, rules, why);
-        const char *misplaced = good ? check_place(args, &args->list[args->count - 1]) : NULL;
-        if (misplaced != NULL)
-            good = say(why, word, misplaced);
-    }
+    while (good && (word = type_take_word(&text, spaces_only)).size > 0)
+        good = add_argument(args, word, scope, why);
     if (!good) {
         args_free(args);
         return STATUS_INVALID;
@@ -198,14 +256,14 @@ static enum status parse(struct slice text, uint64_t rules, bool spaces_only, st
     return STATUS_OK;
 }
 
-enum status args_parse(struct slice text, uint64_t rules, struct args **parsed, struct buffer *why)
+enum status args_parse(struct slice text, struct type_scope scope, struct args **parsed, struct buffer *why)
 {
     const size_t said = why->size;
-    const enum status status = parse(text, rules, true, parsed, why);
-    if (status == STATUS_OK || !runtime_has(rules, RULE_DECLARED_FORMS))
+    const enum status status = parse(text, scope, true, parsed, why);
+    if (status == STATUS_OK || !runtime_has(scope.rules, RULE_DECLARED_FORMS))
         return status;
     why->size = said;
-    return parse(text, rules, false, parsed, why);
+    return parse(text, scope, false, parsed, why);
 }
 
 /* See holds_options in args_push.c. */
@@ -250,6 +308,14 @@ void args_list_optional(const struct args *args, struct buffer *out)
     }
 }
 
+bool args_have_optional(const struct args *args, struct slice name, uint64_t *steps)
+{
+    for (size_t i = 0; args != NULL && i < args->count; i++)
+        if (args->list[i].fields != NULL && row_schema_has_optional(args->list[i].fields, name, steps))
+            return true;
+    return false;
+}
+
 void args_describe(const struct args *args, struct buffer *out)
 {
     pack_array(out, (uint32_t)args->count);
@@ -260,6 +326,6 @@ void args_describe(const struct args *args, struct buffer *out)
                                          .optional = arg->optional,
                                          .rest = arg->rest,
                                          .standard = buffer_slice(&arg->standard)};
-        type_pack_field(&field, out);
+        arg->fields != NULL ? row_schema_describe(arg->fields, true, out) : type_pack_field(&field, out);
     }
 }

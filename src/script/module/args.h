@@ -2,21 +2,22 @@
  *
  *   words separated by white space, no type means text: name[:type][=default]  [optional]  name...
  *   types: script/module/type.h
+ *   from runtime 10, the words of an argument with fields or a reference are read by script/module/row_schema.h
  */
 #ifndef SCRIPT_MODULE_ARGS_H
 #define SCRIPT_MODULE_ARGS_H
 
 #include "base/slice.h"
 #include "base/status.h"
+#include "script/module/type.h"
 
-struct lua_State;
 struct args;
 
 enum { ARGS_MAX = 32 };
 
-/* Parses a declaration. `rules`: runtime_declares; runtime 1 has no bounds, lists and maps. OK; INVALID with a
+/* Parses a declaration. Runtime 1 has no bounds, lists and maps. OK; INVALID with a
  * sentence in `why`. The caller owns the result. */
-enum status args_parse(struct slice text, uint64_t rules, struct args **args, struct buffer *why) MUST_USE;
+enum status args_parse(struct slice text, struct type_scope scope, struct args **args, struct buffer *why) MUST_USE;
 void args_free(struct args *args);
 
 /* Returns a bit for each place in the list of a call's arguments where a map is a value, not the arguments by name. The highest
@@ -27,6 +28,9 @@ uint64_t args_map_places(const struct args *args);
  * argument is nx, a flag, and the fourth ttl, a number. The mark ? means a bool, and * another type that takes no word in capitals.
  * Appends nothing if there are none, or if the call takes any number of arguments. */
 void args_list_optional(const struct args *args, struct buffer *out);
+
+/* As row_schema_has_optional, for the fields of all arguments. */
+bool args_have_optional(const struct args *args, struct slice name, uint64_t *steps);
 
 /* Appends a list of what each argument is: type_pack_field. */
 void args_describe(const struct args *args, struct buffer *out);

@@ -10,11 +10,14 @@
 
 #include "base/check.h"
 #include "script/language/budget.h"
+#include "script/language/entry.h"
 #include "script/language/heavy.h"
 #include "script/language/runtime.h"
+#include "script/language/scratch.h"
 #include "script/language/stack.h"
 #include "script/language/value.h"
 #include "script/module/args_private.h"
+#include "script/module/row_schema.h"
 #include "wire/json_read.h"
 #include "wire/scalar.h"
 
@@ -236,6 +239,29 @@ static bool begins_json(const struct pack_item *item)
     return item->type == PACK_STR && at < item->bytes.size && memchr("[{", item->bytes.data[at], 2) != NULL;
 }
 
+/* Replaces the argument at the top with one that has its defaults. It is packed anew, because a client need not sort a map's names. */
+static bool complete(lua_State *L, const struct arg *arg, char *why)
+{
+    struct buffer *const packed = &scratch_of(L)->packed;
+    struct row_fault fault;
+    uint64_t steps = 0;
+    const char *const reason = value_pack(L, lua_gettop(L), packed);
+    if (reason != NULL)
+        return wrong(why, arg, reason);
+    const bool good = row_schema_complete(arg->fields, packed, 0, ROW_BYTES_MAX, &fault, &steps);
+    budget_charge(L, steps + packed->size / TEXT_BYTES_A_UNIT);
+    if (!good) {
+        const int size = snprintf(why, WHY_BYTES, "argument '%s': %s%s%s %s", arg->name, arg->name,
+                                  row_fault_dot(&fault), fault.path, fault.what);
+        if (size >= WHY_BYTES)
+            memcpy(why + WHY_BYTES - sizeof "...", "...", sizeof "...");
+        return false;
+    }
+    lua_pop(L, 1);
+    value_push_row(L, buffer_slice(packed));
+    return true;
+}
+
 /* Pushes one argument, converted. A list or a map may come as JSON. */
 static bool push_argument(lua_State *L, const struct arg *arg, struct slice value, char *why)
 {
@@ -246,7 +272,8 @@ static bool push_argument(lua_State *L, const struct arg *arg, struct slice valu
     const int top = lua_gettop(L);
     if (pack_read(&reader, &item) == STATUS_OK && begins_json(&item) && !read_json(L, arg, item.bytes, &value, why))
         return false;
-    if (!(arg->type.list ? push_list(L, arg, value, why) : push_one(L, arg, value, why))) {
+    if (!(arg->type.list ? push_list(L, arg, value, why) : push_one(L, arg, value, why)) ||
+        (arg->fields != NULL && !complete(L, arg, why))) {
         lua_settop(L, top);
         return false;
     }

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include <lua.h>
+
 #include "base/check.h"
 #include "base/memory.h"
 #include "script/language/runtime.h"
@@ -14,6 +16,7 @@
 #include "wire/scalar.h"
 
 enum { PASSED_BYTES = 16, CELLS_A_STEP = 8, EMPTY_MAP = 0x80, EMPTY_LIST = 0x90 /* as they are packed */ };
+enum { REFERENCE_DEPTH_MAX = 4, REFERRED_FIELDS_MAX = 1024 };
 
 static void free_fields(struct row_fields *fields)
 {
@@ -29,16 +32,13 @@ void row_schema_free(struct row_schema *schema)
     if (schema == NULL)
         return;
     free_fields(&schema->row.inside);
+    row_schema_free(schema->referred);
+    row_schema_free(schema->next);
     buffer_close(&schema->declaration);
     mem_free(schema);
 }
 
 /* --- parsing ------------------------------------------------------------------------------------------------------------ */
-
-static bool is_letter(uint8_t c)
-{
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_';
-}
 
 static bool begins(struct slice text, const char *with)
 {
@@ -62,7 +62,7 @@ static struct row_field *find_or_add(struct row_schema *schema, struct row_field
     const size_t at = find_place(fields, name, &found);
     if (found)
         return &fields->list[at];
-    if (++schema->count > ROW_FIELDS_MAX)
+    if (++schema->count > ROW_FIELDS_MAX || fields->count == ROW_FIELDS_MAX)
         return NULL;
     fields->list = mem_realloc(fields->list, (fields->count + 1) * sizeof *fields->list);
     memmove(&fields->list[at + 1], &fields->list[at], (fields->count - at) * sizeof *fields->list);
@@ -112,8 +112,66 @@ static const char *take_default(struct row_field *field, struct slice text)
     return good ? NULL : "the default is not a value of this type";
 }
 
+/* Returns the declaration of the rows of a map, which the module keeps; no data: there is none. It reads raw, so no code runs. */
+static struct slice find_row(struct type_scope scope, struct slice map)
+{
+    const struct slice path[] = {slice_text("state"), map, slice_text("row")};
+    lua_State *L = scope.L;
+    struct slice text = {0};
+    size_t steps = 0;
+    lua_pushvalue(L, scope.module);
+    for (; steps < 3 && lua_istable(L, -1); steps++) {
+        lua_pushlstring(L, (const char *)path[steps].data, path[steps].size);
+        lua_rawget(L, -2);
+        lua_remove(L, -2);
+    }
+    if (steps == 3 && lua_type(L, -1) == LUA_TSTRING)
+        text.data = (const uint8_t *)lua_tolstring(L, -1, &text.size);
+    lua_pop(L, 1);
+    return text;
+}
+
+/* Gives `field` the type and the fields of a map's rows. `word`: "jobs" or "jobs[](1..)". */
+static const char *take_reference(struct row_schema *schema, struct row_field *field, struct slice word,
+                                  struct type_scope scope)
+{
+    const bool is_whole = field == &schema->row;
+    const struct slice map = slice_make(word.data, is_whole ? word.size : type_name_size(word));
+    const struct slice text = scope.L != NULL ? find_row(scope, map) : slice_text("...");
+    struct row_schema *row = NULL;
+    struct buffer unsaid = {0}; /* that map's own check says it */
+    if (text.data == NULL)
+        return "state has no such map that declares its row";
+    if (field->inside.count > 0)
+        return "write the reference before the fields inside it";
+    const bool good =
+        ++scope.depth <= REFERENCE_DEPTH_MAX && row_schema_parse(text, "row", scope, &row, &unsaid) == STATUS_OK;
+    buffer_close(&unsaid);
+    if (!good)
+        return "that map's row is invalid, or rows refer to each other in a circle or more than 4 deep";
+    row->next = schema->referred;
+    schema->referred = row;
+    schema->has_defaults |= row->has_defaults;
+    schema->referred_count += row->count + row->referred_count;
+    schema->plain = row->plain;
+    field->type = row->row.type;
+    field->inside = row->row.inside;
+    row->row.inside = (struct row_fields){0};
+    if (schema->referred_count > REFERRED_FIELDS_MAX)
+        return "its references add more than 1,024 fields";
+    if (is_whole)
+        return NULL;
+    if (row->plain)
+        return "that map's rows have no fields; write their type instead";
+    return type_parse(slice_make(word.data + map.size, word.size - map.size), TYPE_MAP, true, scope.rules,
+                      &field->type) != NULL ||
+                   field->type.kind != TYPE_MAP
+               ? "a reference is like job:@jobs or jobs:@jobs[](1..20)"
+               : NULL;
+}
+
 /* Takes what a word declares: "lines[].sku:text(1..)=none". */
-static const char *take_word(struct row_schema *schema, struct slice word, bool optional, uint64_t rules)
+static const char *take_word(struct row_schema *schema, struct slice word, bool optional, struct type_scope scope)
 {
     struct row_fields *fields = &schema->row.inside;
     const uint8_t *const equals = memchr(word.data, '=', word.size);
@@ -121,10 +179,7 @@ static const char *take_word(struct row_schema *schema, struct slice word, bool 
     if (equals != NULL)
         word.size = (size_t)(equals - word.data);
     for (;;) {
-        struct slice name = word;
-        name.size = 0;
-        while (name.size < word.size && is_letter(word.data[name.size]))
-            name.size++;
+        const struct slice name = slice_make(word.data, type_name_size(word));
         if (name.size == 0 || name.size >= ROW_NAME_BYTES)
             return bad_name;
         struct row_field *const field = find_or_add(schema, fields, name);
@@ -141,12 +196,14 @@ static const char *take_word(struct row_schema *schema, struct slice word, bool 
             word = slice_make(word.data + (list ? 3 : 1), word.size - (list ? 3 : 1));
             continue;
         }
-        const struct type before = field->type;
+        const struct row_field before = *field;
         if (field->declared)
             return "there is a field of that name already";
-        const char *const why = type_parse(word, TYPE_TEXT, true, rules, &field->type);
-        if (why == NULL && field->inside.count > 0 &&
-            (field->type.kind != TYPE_MAP || field->type.list != before.list))
+        const char *const why = begins(word, ":@") && runtime_has(scope.rules, RULE_ONE_TYPE_SYNTAX)
+                                    ? take_reference(schema, field, slice_make(word.data + 2, word.size - 2), scope)
+                                    : type_parse(word, TYPE_TEXT, true, scope.rules, &field->type);
+        if (why == NULL && before.inside.count > 0 &&
+            (field->type.kind != TYPE_MAP || field->type.list != before.type.list))
             return "there are fields inside it, so its type is map or map[]";
         field->declared = true;
         field->optional = optional && equals == NULL;
@@ -176,31 +233,35 @@ static void settle(struct row_fields *fields)
     }
 }
 
-static const char *parse_word(struct row_schema *schema, struct slice word, size_t words, uint64_t rules)
+static const char *parse_word(struct row_schema *schema, struct slice word, size_t words, struct type_scope scope)
 {
     const bool optional = word.data[0] == '[';
     if (schema->plain || (words > 0 && word.data[0] == ':'))
         return "a type without a name stands alone";
     if (word.data[0] == ':') {
         schema->plain = true;
-        return type_parse(word, TYPE_TEXT, true, rules, &schema->row.type);
+        return type_parse(word, TYPE_TEXT, true, scope.rules, &schema->row.type);
     }
-    if (schema->open)
+    if (word.data[0] == '@' && runtime_has(scope.rules, RULE_ONE_TYPE_SYNTAX))
+        return words > 0
+                   ? "a reference without a name stands first; in a field it is like job:@jobs or jobs:@jobs[]"
+                   : take_reference(schema, &schema->row, slice_make(word.data + 1, word.size - 1), scope);
+    if (schema->row.inside.open)
         return "nothing can follow ...";
     if (slice_equal(word, slice_text("..."))) {
-        schema->open = true;
+        schema->row.inside.open = true;
         return NULL;
     }
     if (memchr(word.data, ',', word.size) != NULL)
         return "fields are separated by spaces, not by commas, as in 'name age:int'";
-    if (rules < 3 && memchr(word.data, '=', word.size) != NULL)
+    if (scope.rules < 3 && memchr(word.data, '=', word.size) != NULL)
         return "a field has no default; write [name:type]";
     if (optional && word.data[word.size - 1] != ']')
         return "a bracket is not closed";
-    return take_word(schema, optional ? slice_make(word.data + 1, word.size - 2) : word, optional, rules);
+    return take_word(schema, optional ? slice_make(word.data + 1, word.size - 2) : word, optional, scope);
 }
 
-static enum status parse(struct slice text, const char *what, uint64_t rules, bool spaces_only,
+static enum status parse(struct slice text, const char *what, struct type_scope scope, bool spaces_only,
                          struct row_schema **parsed, struct buffer *why)
 {
     struct row_schema *schema = mem_zalloc(1, sizeof *schema);
@@ -212,7 +273,7 @@ static enum status parse(struct slice text, const char *what, uint64_t rules, bo
     text = buffer_slice(&schema->declaration);
     schema->spaces_only = spaces_only;
     while (wrong == NULL && (word = type_take_word(&text, spaces_only)).size > 0)
-        wrong = parse_word(schema, word, words++, rules);
+        wrong = parse_word(schema, word, words++, scope);
     if (wrong == NULL && words == 0)
         wrong = "it names no field; it is like 'name age:int [email] tags[]'";
     if (wrong != NULL) {
@@ -228,15 +289,15 @@ static enum status parse(struct slice text, const char *what, uint64_t rules, bo
     return STATUS_OK;
 }
 
-enum status row_schema_parse(struct slice text, const char *what, uint64_t rules, struct row_schema **parsed,
-                             struct buffer *why)
+enum status row_schema_parse(struct slice text, const char *what, struct type_scope scope,
+                             struct row_schema **parsed, struct buffer *why)
 {
     const size_t said = why->size;
-    const enum status status = parse(text, what, rules, true, parsed, why);
-    if (status == STATUS_OK || !runtime_has(rules, RULE_DECLARED_FORMS))
+    const enum status status = parse(text, what, scope, true, parsed, why);
+    if (status == STATUS_OK || !runtime_has(scope.rules, RULE_DECLARED_FORMS))
         return status;
     why->size = said;
-    return parse(text, what, rules, false, parsed, why);
+    return parse(text, what, scope, false, parsed, why);
 }
 
 /* --- checking ----------------------------------------------------------------------------------------------------------- */
@@ -312,13 +373,10 @@ static bool refuse_unknown(struct checking *checking, const struct row_fields *f
     return false;
 }
 
-static bool fits_value(struct checking *checking, const struct type *type, const struct row_fields *inside,
-                       bool open);
-
 static bool fits_field(struct checking *checking, const struct row_field *field);
 
 /* Checks a map of so many fields. Their names are sorted, as those of the schema are. */
-static bool fits_fields(struct checking *checking, const struct row_fields *fields, bool open, uint32_t count)
+static bool fits_fields(struct checking *checking, const struct row_fields *fields, uint32_t count)
 {
     const struct row_field *missing = NULL;
     size_t at = 0;
@@ -338,7 +396,7 @@ static bool fits_fields(struct checking *checking, const struct row_fields *fiel
         checking->steps++;
         if (i == count)
             break;
-        if (order != 0 && !open)
+        if (order != 0 && !fields->open)
             return refuse_unknown(checking, fields, name);
         if (order == 0 ? !fits_field(checking, &fields->list[at++]) : !pass(checking)) {
             add_step(checking->fault, (const char *)name.data, name.size);
@@ -375,7 +433,7 @@ static void settle_empty(struct checking *checking, uint8_t wanted)
 }
 
 /* Checks one value that is no list. */
-static bool fits_one(struct checking *checking, const struct type *type, const struct row_fields *inside, bool open)
+static bool fits_one(struct checking *checking, const struct type *type, const struct row_fields *inside)
 {
     struct pack_item item;
     char why[TYPE_WHY_BYTES];
@@ -402,7 +460,7 @@ static bool fits_one(struct checking *checking, const struct type *type, const s
         if (item.count == 0)
             settle_empty(checking, EMPTY_MAP);
         if (inside->count > 0)
-            return fits_fields(checking, inside, open, item.count);
+            return fits_fields(checking, inside, item.count);
         checking->reader = before;
         return pass(checking);
     default:
@@ -410,13 +468,13 @@ static bool fits_one(struct checking *checking, const struct type *type, const s
     }
 }
 
-static bool fits_value(struct checking *checking, const struct type *type, const struct row_fields *inside,
-                       bool open)
+static bool fits_field(struct checking *checking, const struct row_field *field)
 {
+    const struct type *const type = &field->type;
     struct pack_item item;
     char why[TYPE_WHY_BYTES];
     if (!type->list)
-        return fits_one(checking, type, inside, open);
+        return fits_one(checking, type, &field->inside);
     checking->steps++;
     if (pack_read(&checking->reader, &item) != STATUS_OK ||
         (item.type != PACK_ARRAY && (item.type != PACK_MAP || item.count > 0)))
@@ -427,7 +485,7 @@ static bool fits_value(struct checking *checking, const struct type *type, const
         settle_empty(checking, EMPTY_LIST);
     for (uint32_t i = 1; i <= item.count; i++) {
         char step[16];
-        if (fits_one(checking, type, inside, open))
+        if (fits_one(checking, type, &field->inside))
             continue;
         const int size = snprintf(step, sizeof step, "[%u]", i);
         add_step(checking->fault, step, (size_t)size);
@@ -436,18 +494,13 @@ static bool fits_value(struct checking *checking, const struct type *type, const
     return true;
 }
 
-static bool fits_field(struct checking *checking, const struct row_field *field)
-{
-    return fits_value(checking, &field->type, &field->inside, false);
-}
-
 bool row_schema_fits(const struct row_schema *schema, struct buffer *packed, size_t from, struct row_fault *fault,
                      bool *mended, uint64_t *steps)
 {
     const struct slice value = slice_make(packed->data + from, packed->size - from);
     struct checking checking = {.reader = pack_reader_make(value), .packed = packed, .fault = fault};
     fault->path[0] = fault->what[0] = 0;
-    const bool good = fits_value(&checking, &schema->row.type, &schema->row.inside, schema->open);
+    const bool good = fits_field(&checking, &schema->row);
     *steps += checking.steps;
     *mended = checking.mended;
     return good;
@@ -555,7 +608,7 @@ bool row_schema_add_defaults(const struct row_schema *schema, struct buffer *pac
     struct buffer out = {0};
     struct filling filling = {.reader = pack_reader_make(slice_make(packed->data + from, packed->size - from)),
                               .room = bytes_max};
-    fill_value(&filling, &schema->row, false, &out);
+    fill_value(&filling, &schema->row, schema->row.type.list, &out);
     if (filling.added) {
         packed->size = from;
         buffer_append(packed, out.data, out.size);
@@ -563,6 +616,16 @@ bool row_schema_add_defaults(const struct row_schema *schema, struct buffer *pac
     *steps += filling.steps + out.size / PASSED_BYTES;
     buffer_close(&out);
     return filling.added;
+}
+
+bool row_schema_complete(const struct row_schema *schema, struct buffer *packed, size_t from, size_t bytes_max,
+                         struct row_fault *fault, uint64_t *steps)
+{
+    bool mended = false;
+    if (!row_schema_add_defaults(schema, packed, from, bytes_max, steps) || packed->size <= bytes_max)
+        return row_schema_fits(schema, packed, from, fault, &mended, steps);
+    *fault = (struct row_fault){.what = "is too large with its defaults"};
+    return false;
 }
 
 bool row_schema_add_converted_defaults(const struct row_schema *schema, struct buffer *packed, size_t from,
@@ -619,14 +682,13 @@ static const struct type *find_type(const struct row_schema *schema, const char 
     const struct row_fields *fields = &schema->row.inside;
     const struct type *type = &schema->row.type;
     struct slice rest = slice_text(field);
-    bool open = schema->open;
     while (rest.size > 0) {
         const uint8_t *const dot = memchr(rest.data, '.', rest.size);
         const struct slice name = slice_make(rest.data, dot != NULL ? (size_t)(dot - rest.data) : rest.size);
         bool found = false;
         const size_t at = find_place(fields, name, &found);
         if (type->kind == TYPE_ANY ||
-            (type->kind == TYPE_MAP && !type->list && !found && (open || fields->count == 0)))
+            (type->kind == TYPE_MAP && !type->list && !found && (fields->open || fields->count == 0)))
             return &undeclared;
         if (type->kind != TYPE_MAP || type->list) {
             snprintf(why, ROW_SAYS_BYTES, "row has no field '%s': what it would be in is %s", field,
@@ -639,7 +701,6 @@ static const struct type *find_type(const struct row_schema *schema, const char 
         }
         type = &fields->list[at].type;
         fields = &fields->list[at].inside;
-        open = false;
         rest = slice_make(name.data + name.size, dot != NULL ? rest.size - name.size : 0);
         rest = dot != NULL ? slice_make(dot + 1, rest.size - 1) : rest;
     }
@@ -715,7 +776,10 @@ int row_schema_levels(const struct row_schema *schema)
 
 struct hash128 row_schema_hash(const struct row_schema *schema)
 {
-    return hash128(schema->declaration.data, schema->declaration.size, 0);
+    uint64_t seed = 0;
+    for (const struct row_schema *row = schema->referred; row != NULL; row = row->next)
+        seed = hash64_of_two(seed, row_schema_hash(row).lo);
+    return hash128(schema->declaration.data, schema->declaration.size, seed);
 }
 
 bool row_schema_has(const struct row_schema *schema, const char *field, bool each, char why[ROW_SAYS_BYTES])
@@ -736,18 +800,18 @@ bool row_schema_has(const struct row_schema *schema, const char *field, bool eac
 
 /* --- for clients -------------------------------------------------------------------------------------------------------- */
 
-static void describe(const struct row_field *field, bool open, bool with_defaults, struct buffer *out)
+static void describe(const struct row_field *field, bool with_defaults, struct buffer *out)
 {
     struct buffer inside = {0};
     if (field->inside.count > 0) {
         pack_array(&inside, (uint32_t)field->inside.count);
         for (size_t i = 0; i < field->inside.count; i++)
-            describe(&field->inside.list[i], false, with_defaults, &inside);
+            describe(&field->inside.list[i], with_defaults, &inside);
     }
     const struct type_field one = {.name = slice_text(field->name),
                                    .type = &field->type,
                                    .optional = field->optional,
-                                   .open = open,
+                                   .open = field->inside.open,
                                    .fields = buffer_slice(&inside),
                                    .standard = with_defaults ? buffer_slice(&field->standard) : (struct slice){0}};
     type_pack_field(&one, out);
@@ -756,7 +820,7 @@ static void describe(const struct row_field *field, bool open, bool with_default
 
 void row_schema_describe(const struct row_schema *schema, bool with_defaults, struct buffer *out)
 {
-    describe(&schema->row, schema->open, with_defaults, out);
+    describe(&schema->row, with_defaults, out);
 }
 
 bool row_schema_has_fields(const struct row_schema *schema)

@@ -1,4 +1,4 @@
-/* script/module/row_schema_private.h - what a schema has become: row_schema.c, result_schema.c, script/host/converted_schema.c,
+/* script/module/row_schema_private.h - what a schema has become: row_schema.c, args.c, script/host/converted_schema.c,
  * tools/test/random_args.c. Private to script/. */
 #ifndef SCRIPT_MODULE_ROW_SCHEMA_PRIVATE_H
 #define SCRIPT_MODULE_ROW_SCHEMA_PRIVATE_H
@@ -11,6 +11,7 @@ enum { ROW_NAME_BYTES = 48 };
 struct row_fields {
     struct row_field *list; /* by the bytes of their names */
     size_t count;
+    bool open; /* the map may have other fields */
 };
 
 struct row_field {
@@ -25,10 +26,12 @@ struct row_field {
 };
 
 struct row_schema {
-    bool open;            /* rows may have other fields */
-    bool plain;           /* they are no maps, but this: */
-    struct row_field row; /* or maps with the fields inside this */
-    size_t count;
+    bool plain;            /* rows are no maps, but this: */
+    struct row_field row;  /* or maps with the fields inside this */
+    size_t count;          /* of the fields that the declaration names */
+    size_t referred_count; /* of those that its references add */
+    struct row_schema *referred,
+        *next; /* a list of the schemas whose fields it has taken; their enums point into them */
     bool has_defaults;
     bool spaces_only;          /* type_take_word */
     struct buffer declaration; /* enums point into it */

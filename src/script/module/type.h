@@ -11,6 +11,8 @@
 #include "wire/scalar.h"
 #include "wire/types.h"
 
+struct lua_State;
+
 enum { TYPE_WHY_BYTES = 160, TYPE_CHOICES_BYTES = 1024 };
 
 /* Both ends belong to it. */
@@ -26,6 +28,16 @@ struct type {
     struct type_range count; /* of the elements of a list */
     struct slice choices;    /* "held|sold" of an enum, whose kind is TYPE_CHARS; borrowed from the declaration */
 };
+
+/* Where a declaration stands. */
+struct type_scope {
+    uint64_t rules;      /* runtime_declares */
+    struct lua_State *L; /* NULL: the service's maps are not known, so a reference means any map */
+    int module;          /* its place on the stack */
+    int depth;           /* of the references that are being followed */
+};
+
+struct type_scope type_scope_of(struct lua_State *L, int module);
 
 /* A type without bounds. */
 struct type type_of_kind(enum type_kind kind);
@@ -44,6 +56,9 @@ const char *type_parse(struct slice text, enum type_kind standard, bool of_row, 
  * `spaces_only`. Before runtime 5 only spaces did, so a default could hold a line break. To keep the meaning of deployed modules,
  * the parsers try that reading first. */
 struct slice type_take_word(struct slice *text, bool spaces_only);
+
+/* Returns how many letters, digits and _ the text begins with. */
+size_t type_name_size(struct slice text);
 
 /* Removes the first word from "held|sold", and returns it. */
 struct slice type_take_choice(struct slice *choices);

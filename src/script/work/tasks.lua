@@ -52,7 +52,7 @@ local function declare(name, given)
   local refuse = work.check_name('tasks', name)
   if name == 'tasks' then refuse('this name is reserved for operators; choose another') end
   if type(given) ~= 'table' then refuse('it must be a table like { tries = 5, done = function(ctx, input, result, err) end }') end
-  local task = { timer = 'done.' .. name, input = 'ctx.task: the input of ' .. name }
+  local task, is_typed = { timer = 'done.' .. name, input = 'ctx.task: the input of ' .. name }, false
   for field, value in next, given do
     if field == 'done' or field == 'simulate' or field == 'progress' and host.controls_work then
       if type(value) ~= 'function' then refuse(field .. ' must be a function') end
@@ -60,9 +60,11 @@ local function declare(name, given)
       task[field] = value
     elseif field == 'per_group' and host.controls_work then
       task.per_group = value -- queues.lua checks it
+    elseif (field == 'input' or field == 'result') and host.declare_types then
+      is_typed = true
     elseif not OPTIONS[field] then
-      refuse(("there is no field '%s'; there are tries timeout lease backoff keep done simulate%s"):format(tostring(field):sub(1, 64),
-        host.controls_work and ' progress per_group' or ''))
+      refuse(("there is no field '%s'; there are tries timeout lease backoff keep done simulate%s%s"):format(tostring(field):sub(1, 64),
+        host.controls_work and ' progress per_group' or '', host.declare_types and ' input result' or ''))
     end
   end
   for field, option in pairs(OPTIONS) do
@@ -71,6 +73,10 @@ local function declare(name, given)
     value = (field ~= 'tries' or type(value) == 'number') and work.duration(value)
     if not value or value < option.least or value > option.most then refuse(field .. ' must be ' .. option.wanted) end
     task[field] = value
+  end
+  if is_typed then
+    local input_type, why = host.declare_types(module, name, given)
+    task.input_type = why and refuse(why) or input_type
   end
   declared[name], names[#names + 1] = task, name
 end
@@ -294,6 +300,7 @@ end
 function task_life.order(name, input, rank, flow, key, restored)
   local task = declared[name] or task_life.need(name)
   local packed = host.pack(input, task.input)
+  if task.input_type then packed = host.complete_input(task.input_type, packed) end
   local id = host.next_task_id(tasks, name, counters) or counters:add('serial', 1)
   if id > OPEN_MAX and tasks:len() >= OPEN_MAX then
     fail('QUOTA', 'the service has 1,000,000 open tasks, which is the limit; start workers, or cancel tasks (tidelock tasks)')
@@ -331,6 +338,7 @@ end
 ---@return integer id
 function task_life.order_again(name, input, flow, before, restored)
   local packed, serial = host.pack(input, declared[name].input), host.next_task_id(tasks, name, counters) or counters:add('serial', 1)
+  if declared[name].input_type then packed = host.complete_input(declared[name].input_type, packed) end
   local record = before.id and counters:take({ name, 'unknown', before.id })
   local id, attempts = record and before.id or serial, record and record[ATTEMPTS] or 0
   local notes = { flow = flow, restored = restored or nil, traceparent = host.traceparent(), unsure = before.unsure or nil, spent = attempts }

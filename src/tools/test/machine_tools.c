@@ -59,7 +59,9 @@ const char *machine_take_warning(struct machine *machine)
     return vm_take_warning(machine->vm);
 }
 
-bool machine_check_answer(struct machine *machine, struct slice name, struct slice answer, struct buffer *why)
+bool machine_check_answer(struct machine *machine, struct slice name, const char *task, struct slice answer,
+                          struct buffer *why)
 {
-    return vm_check_answer(machine->vm, name, answer, why);
+    return task != NULL ? vm_check_result(machine->vm, name, task, answer, why)
+                        : vm_check_answer(machine->vm, name, answer, why);
 }

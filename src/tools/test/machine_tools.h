@@ -19,7 +19,8 @@ void machine_keep_modules(struct machine *machine, bool on);
  * limit is involved. */
 void machine_replace_value(struct machine *machine, struct slice map, struct slice key, struct slice value);
 
-/* Calls vm_check_answer of tools/test/sim_hooks.h. */
-bool machine_check_answer(struct machine *machine, struct slice name, struct slice answer, struct buffer *why);
+/* Calls vm_check_answer of tools/test/sim_hooks.h; with a `task` of the mount `name`, vm_check_result. */
+bool machine_check_answer(struct machine *machine, struct slice name, const char *task, struct slice answer,
+                          struct buffer *why);
 
 #endif

@@ -414,7 +414,9 @@ static void make_one(const struct arg *arg, struct making *making, struct buffer
     static const struct row_fields any = {.count = 0};
     const enum type_kind kind = arg->type.kind;
     const bool open = !arg->type.list && (kind == TYPE_ANY || kind == TYPE_JSON || kind == TYPE_MAP);
-    if (!open || !make_row(making, out))
+    if (arg->fields != NULL)
+        make_value(slice_text(arg->name), &arg->type, &arg->fields->row.inside, making, out);
+    else if (!open || !make_row(making, out))
         make_value(slice_text(arg->name), &arg->type, &any, making, out);
 }
 
@@ -475,6 +477,22 @@ void vm_random_args(struct vm *vm, struct slice name, struct prng *prng, const s
         make_declared(function->args, &making, out);
     else
         make_undeclared(vm, function, &making, out);
+}
+
+void vm_random_result(const struct result_schema *schema, uint64_t seed, struct buffer *out)
+{
+    struct prng prng;
+    prng_seed(&prng, seed);
+    for (size_t i = 0; i < schema->layers_count; i++)
+        if (schema->layers[i] == LAYER_LIST)
+            pack_array(out, 1);
+        else if (schema->layers[i] == LAYER_MAP)
+            (void)pack_put(pack_fields(out), "a");
+    if (schema->row != NULL)
+        make_value(slice_text(""), &schema->row->row.type, &schema->row->row.inside,
+                   &(struct making){.prng = &prng}, out);
+    else
+        pack_nil(out);
 }
 
 bool vm_declares(struct vm *vm, struct slice name)

@@ -86,13 +86,34 @@ bool vm_check_invariants(struct vm *vm, struct buffer *why)
     return holds;
 }
 
+/* Returns the task if it declares its result, and otherwise NULL. */
+static const struct vm_task *find_task(const struct vm_mount *mount, struct slice name)
+{
+    for (size_t i = 0; mount != NULL && i < mount->typed_tasks_count; i++)
+        if (slice_equal(slice_text(mount->typed_tasks[i].name), name) && mount->typed_tasks[i].result != NULL)
+            return &mount->typed_tasks[i];
+    return NULL;
+}
+
+static bool fits(const struct result_schema *schema, struct slice value, struct buffer *why)
+{
+    if (schema == NULL || result_schema_fits(schema, value, why))
+        return true;
+    buffer_append_text(why, schema->use == RESULT_OF_CALL ? "; correct the answer, or its declaration in `returns`"
+                                                          : "; correct it, or the task's `result`");
+    return false;
+}
+
+bool vm_check_result(struct vm *vm, struct slice mount, const char *task, struct slice result, struct buffer *why)
+{
+    const struct vm_task *typed = find_task(vm_mount_find(vm, mount), slice_text(task));
+    return typed == NULL || fits(typed->result, result, why);
+}
+
 bool vm_check_answer(struct vm *vm, struct slice name, struct slice answer, struct buffer *why)
 {
     const struct vm_function *function = vm_function_find(vm, name);
-    if (function == NULL || function->returns == NULL || result_schema_fits(function->returns, answer, why))
-        return true;
-    buffer_append_text(why, "; correct the answer, or its declaration in `returns`");
-    return false;
+    return function == NULL || fits(function->returns, answer, why);
 }
 
 enum vm_outcome vm_workload(struct vm *vm, struct slice name, struct buffer *result)
@@ -107,12 +128,24 @@ enum vm_outcome vm_workload(struct vm *vm, struct slice name, struct buffer *res
 enum vm_outcome vm_simulate(struct vm *vm, struct slice mount, const char *task, struct slice input,
                             struct buffer *result)
 {
-    struct buffer args = {0};
-    CHECK(vm->entry.client > 0);
+    const struct vm_task *typed = find_task(vm_mount_find(vm, mount), slice_text(task));
+    struct buffer args = {0}, why = {0};
+    CHECK(vm->entry.client > 0 && result->size == 0);
+    if (typed != NULL && !typed->simulates) {
+        vm_random_result(typed->result, vm->entry.seed, result);
+        return VM_OK;
+    }
     pack_array(&args, input.size > 0 ? 2 : 1);
     pack_name(&args, task);
     buffer_append(&args, input.data, input.size);
-    const enum vm_outcome outcome = vm_fire(vm, mount, slice_text("_simulate"), buffer_slice(&args), result);
+    enum vm_outcome outcome = vm_fire(vm, mount, slice_text("_simulate"), buffer_slice(&args), result);
+    if (outcome == VM_OK && !vm_check_result(vm, mount, task, buffer_slice(result), &why)) {
+        buffer_clear(result);
+        buffer_append_byte(&why, 0);
+        error_pack(result, ERROR_SCRIPT_ERROR, (const char *)why.data);
+        outcome = VM_REFUSED;
+    }
+    buffer_close(&why);
     buffer_close(&args);
     return outcome;
 }

@@ -58,6 +58,13 @@ void vm_random_args(struct vm *vm, struct slice name, struct prng *prng, const s
 /* Whether an answer of the command or query is as its `returns` declares, if it has one. If not, `why` gets a sentence. */
 bool vm_check_answer(struct vm *vm, struct slice name, struct slice answer, struct buffer *why);
 
+/* Likewise for a worker's result. */
+bool vm_check_result(struct vm *vm, struct slice mount, const char *task, struct slice result, struct buffer *why);
+
+/* Appends a value that is as declared, for a task without `simulate`. */
+struct result_schema;
+void vm_random_result(const struct result_schema *schema, uint64_t seed, struct buffer *out);
+
 /* Whether it says which arguments it takes. */
 bool vm_declares(struct vm *vm, struct slice name);
 

@@ -74,12 +74,23 @@ local function two_values(arg, kind)
   return { first, second ~= first and second or nil }
 end
 
-local function slot_of(arg)
-  local values = two_values(arg, arg.of or arg.type)
+-- Likewise for an argument or a field. Of a map with declared fields, the first value has only those that it needs.
+local function samples_of(arg)
+  local values = arg.fields and { {}, {} } or two_values(arg, arg.of or arg.type)
+  for name, field in pairs(arg.fields or {}) do
+    local inside = samples_of(field)
+    if not field.optional then values[1][name] = inside[1] end
+    values[2][name] = inside[#inside]
+  end
   for i, value in ipairs(arg.of and values or {}) do
     values[i] = {}
     for at = 1, math.min(math.max(arg.least_count or 1, 1), arg.most_count or math.huge, TEXT_BYTES) do values[i][at] = value end
   end
+  return values
+end
+
+local function slot_of(arg)
+  local values = samples_of(arg)
   for i, value in ipairs(values) do values[i] = wire.pack(value) end
   local optional = arg.optional or arg.rest
   if optional then values = { NIL, (not arg.default or arg.type ~= 'ms') and values[1] or nil } end
@@ -103,7 +114,7 @@ function forms.declared(mount, bundle, shape, offers)
   for _, kind in ipairs { 'commands', 'queries' } do
     for _, name in ipairs(sorted(shape[kind] or {})) do
       local form, text = { name = mount .. '.' .. name, slots = {}, declared = true }, shape[kind][name]
-      for i, arg in ipairs(schema.arguments(text or '')) do
+      for i, arg in ipairs(schema.arguments(text or '', shape.state)) do
         form.slots[i] = slot_of(arg)
         form.lenient = form.lenient or (arg.of or arg.type) == 'map' or (arg.of or arg.type) == 'json'
       end
