@@ -122,11 +122,25 @@ local STATES_OF_RUNTIME_7 = {
   ['a step of the phase rollback'] = step_of 'rollback',
 }
 
+local function accepts(verb)
+  return function(_, _, entry, err) return entry.kind == C.ENTRY_COMMAND and not err and entry.payload:find('.job.' .. verb, 1, true) end
+end
+
+local STATES_OF_RUNTIME_10 = {
+  ['an exchange'] = accepts 'exchange',
+  ['a report of progress'] = accepts 'progress',
+  ['a task that waits with a priority or a group'] = function(_, after)
+    return has_row(after, function(row_key) return row_key:find('\4queued\0', 1, true) end)
+  end,
+}
+
+local BY_RUNTIME = { STATES, [6] = STATES_OF_RUNTIME_6, [7] = STATES_OF_RUNTIME_7, [10] = STATES_OF_RUNTIME_10 }
+
 -- Returns the names of the states that a log of this runtime can reach.
 function reached.names(runtime)
   local names = {}
-  for _, states in ipairs { STATES, runtime >= 6 and STATES_OF_RUNTIME_6 or nil, runtime >= 7 and STATES_OF_RUNTIME_7 or nil } do
-    for name in pairs(states) do table.insert(names, name) end
+  for since, states in pairs(BY_RUNTIME) do
+    for name in pairs(runtime >= since and states or {}) do table.insert(names, name) end
   end
   return names
 end
@@ -134,7 +148,7 @@ end
 -- Returns the set of the states that an entry has reached.
 function reached.states(before, after, entry, err)
   local states = {}
-  for _, tests in ipairs { STATES, STATES_OF_RUNTIME_6, STATES_OF_RUNTIME_7 } do
+  for _, tests in pairs(BY_RUNTIME) do
     for name, test in pairs(tests) do states[name] = test(before, after, entry, err) and true or nil end
   end
   return states
