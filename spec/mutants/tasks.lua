@@ -1,6 +1,6 @@
 -- Tasks and flows keep their promises about keys, tries, results and definite errors. Admitted work can finish, and nothing vanishes.
 -- README.md in this folder describes the rows.
-local SIMULATED = 'keep their promises under faults'
+local SIMULATED, LIMITED = 'keep their promises under faults', 'stay within their limits'
 
 return {
   { name = 'expired_lease_stays_definite', fault = 'An attempt whose worker fell silent counts as having had no effect.',
@@ -15,6 +15,15 @@ return {
   { name = 'backoff_never_ends', fault = 'A task never becomes ready after its second backoff.',
     file = 'script/work/tasks.lua', find = "'wake', name, id, row[ATTEMPTS])", replace = "'wake', name, id, 1)",
     spec = 'sim/tasks', case = SIMULATED },
+  { name = 'rate_forgets_attempts', fault = 'An attempt counts towards per_minute for only a second.',
+    file = 'script/work/queues.lua', find = 'starts[1] + MINUTE <= now()', replace = 'starts[1] + SECOND <= now()',
+    spec = 'sim/tasks', case = LIMITED },
+  { name = 'raised_limit_wakes_no_group', fault = 'A group keeps waiting after a deploy has raised per_group.',
+    file = 'script/work/queues.lua', find = "at(now(), 'regroup', name, WHOLE)", replace = '',
+    spec = 'sim/tasks', case = LIMITED },
+  { name = 'progress_goes_back', fault = 'A report of progress counts after a newer one.',
+    file = 'script/work/progress.lua', find = 'notes.progress[2] >= item.number', replace = 'notes.progress[2] == item.number',
+    spec = 'sim/tasks', case = LIMITED },
   { name = 'flows_share_their_keys', fault = 'The tasks of different flows have one idempotency key.',
     file = 'script/work/replay.lua', find = 'format(row.key, position, name)', replace = 'format(row.name, position, name)',
     spec = 'sim/tasks', case = SIMULATED },

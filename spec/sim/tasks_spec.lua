@@ -1,9 +1,11 @@
 -- Tasks and flows under faults, with snapshots, deploys, restores and a small state (spec/sim/tasks/shop.lua). The simulator supplies the
 -- workers and checks their ledger (src/tools/sim/workload/task_ledger.h). SEEDS=A..B runs other seeds.
 local core, machine, seeds = require 'spec.support.core', require 'spec.support.machine', require 'spec.support.seeds'
+local task_limits = require 'spec.support.task_limits'
 local ffi, C = core.ffi, core.load('base/memory_budget.h', 'base/trace.h', 'machine/work_counts.h', 'tools/sim/workload/service.h')
 
 local SOURCE = assert(io.open 'spec/sim/tasks/shop.lua'):read '*a'
+local TENANTS = assert(io.open 'spec/sim/tasks/tenants.lua'):read '*a'
 local DEPLOY_EVERY_MS, CANCEL_EVERY_MS, SMALL_STATE_BYTES, SEEDS = 1500, 900, 100000, 30
 
 local function variant(version, waits_for, is_small)
@@ -28,17 +30,20 @@ local function send(world, name, ...)
     false, true, false)
 end
 
--- Returns a `work` that also acts as an operator during the faults: it cancels trips, and deploys unless the state is small. Every other
--- deploy renames the step at which a flow waits. `record` gets the deploys, and the log up to the last cancellation.
-local function with_operator(work, record, is_small)
+local function deploy(world, mount, bundle)
+  return send(world, 'tidelock.deploy', { kind = 'machine', mount = mount, expect = peek(world, 'tidelock.code')[1].hash }, bundle)
+end
+
+-- Returns an operator who cancels trips, and deploys unless the state is small. Every other deploy renames the step at which a flow waits.
+-- `record` gets the deploys, and the log up to the last cancellation.
+local function shop_operator(record, is_small)
   local deploy_ms, cancel_ms, deploys = is_small and math.huge or 0, 0, record.deploys
-  local function operate(world, now)
+  return function(world, now)
     if now >= deploy_ms and (open_flows(world, 'lifetime')[1] or {}).step then -- before its first step, any code fits a flow
       local renames = #deploys % 2 == 1
-      local facts = { kind = 'machine', mount = 'shop', expect = peek(world, 'tidelock.code')[1].hash }
       deploy_ms = now + DEPLOY_EVERY_MS
       deploys[#deploys + 1] = { renames = renames,
-        request = send(world, 'tidelock.deploy', facts, (variant(#deploys + 2, renames and 'renamed' or 'close'))) }
+        request = deploy(world, 'shop', (variant(#deploys + 2, renames and 'renamed' or 'close'))) }
     end
     if now >= cancel_ms then
       local trips = open_flows(world, 'trip')
@@ -46,6 +51,24 @@ local function with_operator(work, record, is_small)
       cancel_ms, record.log_bytes = now + CANCEL_EVERY_MS, C.replica_world_log(world).size
     end
   end
+end
+
+-- Returns an operator who pauses and resumes, and deploys versions with other limits for each group.
+local function tenants_operator(seed)
+  local act_ms, version = 0, 1
+  math.randomseed(seed)
+  return function(world, now)
+    if now < act_ms or not pcall(peek, world, 'tenants.record') then return end
+    act_ms = now + math.random(CANCEL_EVERY_MS)
+    local verb = ({ 'pause', 'resume', 'resume', 'resume' })[math.random(5)]
+    if verb then return send(world, 'tenants.tasks.' .. verb, 'run', ({ 'ann', 'bob' })[math.random(3)]) end
+    version = version + 1
+    deploy(world, 'tenants', assert(machine.bundle('tenants', (TENANTS:gsub('VERSION = 1', 'VERSION = ' .. version, 1)))))
+  end
+end
+
+-- Returns a `work` that also calls `operate` during the faults.
+local function with_operator(work, operate)
   return ffi.cast('bool (*)(void *, struct replica_world *, uint32_t, bool)', function(context, world, nodes, healed)
     local leader = C.replica_world_leader(world)
     if not healed and leader ~= C.REPLICA_WORLD_NOBODY and not C.replica_world_look(world, leader).paused then
@@ -102,16 +125,14 @@ local function note_samples(service, seen)
   end
 end
 
--- Runs a seed, and adds what happened in it to `seen`.
-local function run(seed, seen)
-  local is_small = seed % 3 == 0
-  local bundle, record = variant(1, 'close', is_small), { deploys = {} }
+-- Runs a seed, and returns its swarm, service and report.
+local function simulate(seed, bundle, operate, is_small)
   local bundles = machine.pack { bundle }
   local service = ffi.gc(C.service_new(core.slice(bundle), C.RUNTIME_NEWEST, core.buffer()), C.service_free)
   C.service_add_workers(service, core.slice(bundles), seed)
   local options = ffi.new('struct swarm_options', { seed = seed, clients = 4, commands_per_second = 30, fault_ms = 10000, faults = -1ULL,
     invariants = true, bundles = core.slice(bundles), workload = C.service_workload(service) })
-  local work = with_operator(options.workload.work, record, is_small)
+  local work = with_operator(options.workload.work, operate)
   options.workload.work = work
   local swarm, report, plan = ffi.gc(C.swarm_new(options), C.swarm_free), ffi.new 'struct swarm_report', C.memory_plan_get()
   C.memory_plan_set { state_limit = is_small and SMALL_STATE_BYTES or 0, ceiling = plan.ceiling }
@@ -119,16 +140,22 @@ local function run(seed, seen)
   C.memory_plan_set(plan)
   work:free()
   if report.broken ~= nil then error(('seed %d, %s: %s'):format(seed, ffi.string(report.phase), ffi.string(report.broken)), 0) end
+  return swarm, service, report
+end
 
+-- Runs a seed of the shop, and adds what happened in it to `seen`.
+local function run(seed, seen)
+  local is_small, record = seed % 3 == 0, { deploys = {} }
+  local swarm, service, report = simulate(seed, variant(1, 'close', is_small), shop_operator(record, is_small), is_small)
   local world = C.swarm_world(swarm)
   local totals = peek(world, 'shop.totals')
   assert.equal('close', totals.waits_for, 'seed ' .. seed)
   if seed % 3 == 1 then compare_keys(seed, ffi.new('struct slice', C.replica_world_log(world).data, record.log_bytes or 0), seen) end
   note_samples(service, seen)
-  for _, deploy in ipairs(record.deploys) do
-    local reply = C.replica_world_reply(world, deploy.request)
+  for _, one in ipairs(record.deploys) do
+    local reply = C.replica_world_reply(world, one.request)
     local said = ffi.string(reply.value.data, reply.value.size)
-    assert.is_false(deploy.renames and reply.ok, 'seed ' .. seed)
+    assert.is_false(one.renames and reply.ok, 'seed ' .. seed)
     seen.refused = seen.refused or said:find 'lifetime' and said:find 'renamed'
   end
   local unfinished = (totals.charging or 0) + (totals.starting or 0) + (totals.reserved or 0)
@@ -151,6 +178,24 @@ describe('tasks and flows in the simulator', function()
     if not is_enough then return pending(seeds.TOO_FEW) end
     for name in ([[paid declined unclear flow_paid flow_declined flow_unclear cancelled deployed refused installed travelled compensated
       restarted unhandled late unknown full derived]]):gmatch '%S+' do
+      assert(seen[name], 'no seed has shown: ' .. name)
+    end
+  end)
+
+  it('stay within their limits and pauses, and run when they may', function()
+    local first, last, is_enough = seeds.covering(SEEDS)
+    local seen = {}
+    for seed in seeds.each(first, last) do
+      local swarm, service, report = simulate(seed, assert(machine.bundle('tenants', TENANTS)), tenants_operator(seed))
+      local ok, err = pcall(task_limits.check, C.replica_world_log(C.swarm_world(swarm)), seen)
+      assert(ok, ('seed %d: %s'):format(seed, tostring(err)))
+      seen.installed = seen.installed or report.installed > 0
+      C.swarm_free(ffi.gc(swarm, nil))
+      C.service_free(ffi.gc(service, nil))
+    end
+    if not is_enough then return pending(seeds.TOO_FEW) end
+    for name in ([[paused_task paused_group running_task running_group per_minute_task per_minute_group progress exchange succeeded CANCELLED
+      flows_cancelled undone deployed installed left]]):gmatch '%S+' do
       assert(seen[name], 'no seed has shown: ' .. name)
     end
   end)
