@@ -309,23 +309,34 @@ void task_ledger_follow(struct task_ledger *ledger, struct machine *machine, str
     buffer_close(&unsure);
 }
 
+/* A task with `waits_for` is behind one that has lost its leases, and a limit may hold that one back. */
 static void check_moved(struct task_ledger *ledger, size_t kind, struct slice row, const void *since_ms)
 {
     const struct task_record record = load(ledger, kind, row);
-    if (packed_field_u64(row, "since") < *(const uint64_t *)since_ms && pack_own_field(row, "waits").size == 0)
+    if (packed_field_u64(row, "since") < *(const uint64_t *)since_ms &&
+        !(ledger->kinds[kind].is_limited && packed_field_u64(row, "waits_for") > 0))
         blame(ledger, &record, "is still open, long after the faults have ended");
+}
+
+/* A limited backlog may still be draining, so its tasks are not stuck while attempts begin. */
+static void check_ready(struct task_ledger *ledger, size_t kind, struct slice row, const void *since_ms)
+{
+    if (pack_own_field(row, "waits").size > 0 || ledger->kinds[kind].taken_ms >= *(const uint64_t *)since_ms)
+        ledger->kinds[kind].is_limited = true;
+    else
+        check_moved(ledger, kind, row, since_ms);
 }
 
 void task_ledger_close(struct task_ledger *ledger, struct machine *machine, uint64_t stuck_ms)
 {
-    static const char *const open[] = {"ready", "delayed", "running", "finishing"};
+    static const char *const open[] = {"delayed", "running", "finishing"};
     struct machine_status status;
     machine_get_status(machine, &status);
     const uint64_t since_ms = status.now_ms - stuck_ms;
     for (size_t kind = 0; kind < ledger->kinds_count; kind++) {
         each_listed(ledger, machine, kind, "failed", check_definite, NULL);
-        /* A limited backlog may still be draining, so its ready tasks are not stuck while attempts begin. */
-        for (size_t i = ledger->kinds[kind].taken_ms >= since_ms ? 1 : 0; i < sizeof open / sizeof *open; i++)
+        each_listed(ledger, machine, kind, "ready", check_ready, &since_ms);
+        for (size_t i = 0; i < sizeof open / sizeof *open; i++)
             each_listed(ledger, machine, kind, open[i], check_moved, &since_ms);
     }
 }

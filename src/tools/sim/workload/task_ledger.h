@@ -26,6 +26,7 @@ struct task_kind {
     uint64_t tries;
     bool has_done, has_progress;
     uint64_t taken_ms; /* the cluster time at which its last attempt began */
+    bool is_limited;   /* at the end, some of its ready tasks wait for a reason */
 };
 
 struct task_ledger {
@@ -51,7 +52,7 @@ void task_ledger_prepare(struct task_ledger *ledger, struct machine *machine, st
 void task_ledger_follow(struct task_ledger *ledger, struct machine *machine, struct slice call,
                         struct slice answer);
 
-/* Call it after the last entry. An open task is a finding if its state has not changed for `stuck_ms`, unless it is ready and
+/* Call it after the last entry. An open task is a finding if its state has not changed for `stuck_ms`, unless
  * a limit or a pause may explain that. */
 void task_ledger_close(struct task_ledger *ledger, struct machine *machine, uint64_t stuck_ms);
 
