@@ -31,7 +31,9 @@ end
 
 local function scopes_of(task) return { WHOLE, task.input.group } end
 
-local function limit_of(record, scope, field) return (record.limits[scope] or {})[field] or scope ~= WHOLE and record.per_group[field] or nil end
+local function limit_of(record, scope, field)
+  return (record.limits[scope] or {})[field] or scope ~= WHOLE and record.per_group[field] or nil
+end
 
 -- Returns why no attempt of this task may begin beside those of `running`, or nil. The rate counts the attempts after `since`.
 local function obstacle(replay, record, running, task, since)

@@ -177,8 +177,8 @@ static void sample_work(struct judging *judging, uint64_t now_ms)
     judging->flow_errors_count = 0;
 }
 
-/* Checks and samples the state after an entry of open work. A failed timer, which is a finding anyway, changes the course of tasks, so
- * the ledger does not follow from then on. */
+/* Checks and samples the state after an entry of open work. The ledger follows every entry, because any command may cancel a task. A
+ * failed timer, which is a finding anyway, changes the course of tasks, so it does not follow from then on. */
 static void follow_tasks(struct judging *judging, const struct entry *entry)
 {
     struct given *given = &judging->given[entry->index];
@@ -189,16 +189,16 @@ static void follow_tasks(struct judging *judging, const struct entry *entry)
     machine_get_status(judging->machine, &status);
     judging->footprint = status.footprint;
     given->answers = given->answers && !of_worker;
+    if (machine_timer_failure(judging->machine) == NULL)
+        task_ledger_follow(workers_ledger(judging->service->workers), judging->machine,
+                           counts ? given->call : (struct slice){0},
+                           slice_make(judging->results.bytes.data + given->value, given->value_size));
     if (!of_worker && entry->kind != ENTRY_DUE)
         return;
     if (status.state_bytes > 0 && status.footprint > status.state_bytes && status.footprint > before)
         service_wrong(judging->service,
                       "at index %" PRIu64 ", open work takes the state past the limit state_bytes", entry->index);
     sample_work(judging, status.now_ms);
-    if (machine_timer_failure(judging->machine) == NULL)
-        task_ledger_follow(workers_ledger(judging->service->workers), judging->machine,
-                           counts ? given->call : (struct slice){0},
-                           slice_make(judging->results.bytes.data + given->value, given->value_size));
 }
 
 static void apply_entry(struct judging *judging, struct slice record, const struct entry *entry)
