@@ -24,7 +24,8 @@ findings.REPORTS_NOTE = 'note: reports of workers had other answers. Tasks are n
 ---@param difference { kind: string, payload: string }
 ---@return boolean
 function findings.is_of_report(difference)
-  return log.describe(difference.kind, difference.payload):find '^[^.%s]+%.[^.%s]+%.report ' ~= nil
+  local verb = log.describe(difference.kind, difference.payload):match '^[^.%s]+%.[^.%s]+%.(%l+) '
+  return verb == 'report' or verb == 'exchange'
 end
 
 local absent = { row = 'no row', timer = 'no such timer', events = 'no events', failure = 'no failure', code = 'no code' }

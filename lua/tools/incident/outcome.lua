@@ -122,7 +122,7 @@ function outcome.tasks_note(calls)
   local tasks = {}
   for _, call in ipairs(calls) do
     local task, verb = call.how.name:match '^([^.]+%.[^.]+)%.(%l+)$'
-    if call.how.was == 'ok' and (verb == 'take' or verb == 'report') then tasks[task] = true end
+    if call.how.was == 'ok' and (verb == 'take' or verb == 'report' or verb == 'exchange') then tasks[task] = true end
   end
   if not next(tasks) then return nil end
   return ('the tasks %s cannot be replayed: new ones get other keys, so the reports of workers do not count, and what depends on them differs')
