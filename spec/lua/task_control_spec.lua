@@ -153,7 +153,21 @@ describe('a limit', function()
       settle(m, 10001)
     end
     call(m, 'limit', 'a', { running = 0 })
-    settle(m, 10001)
+    settle(m, 1000)
+    assert.equal('b', (inputs()))
+  end)
+
+  it('lets paused suspects sleep, and runs the one that is resumed', function()
+    order('a', 'a') order('b', 'b')
+    for _ = 1, 2 do
+      take(m, 2)
+      settle(m, 10001)
+    end
+    for _, group in ipairs { 'a', 'b' } do call(m, 'tasks.pause', 'job', group) end
+    for _ = 1, 3 do settle(m, 20000) end
+    assert.is_true(m:status().next_due_ms > m.now + 3600000)
+    call(m, 'tasks.resume', 'job', 'b')
+    settle(m, 1000)
     assert.equal('b', (inputs()))
   end)
 end)

@@ -154,6 +154,7 @@ local function store(name, group, row)
       if waits then counters:del({ name, Q, 'turn', level, turn }) else counters:put({ name, Q, 'turn', level, turn }, group) end
     end
     counters:add('serial', 1) -- wakes the workers
+    task_life.review_turn(name)
   end
   row.waits = waits
   local is_idle, starts = not next(row.turns), row.starts
@@ -297,6 +298,12 @@ function queues.waits(name, group)
   local running = limit_of(name, WHOLE, row, 'running') -- plain tasks end without a word to this file
   return running and count_running(name, WHOLE) >= running and 'running' or nil
 end
+
+---Whether the group of a task has room, also if that task is not queued.
+---@param name string
+---@param rank? table
+---@return boolean
+function queues.may_run(name, rank) return not (rank and rank.group) or room_of(name, rank.group, load(name, rank.group)) > 0 end
 
 ---Returns the row of the queued task whose turn is next, or nil.
 ---@param name string

@@ -5,7 +5,7 @@ local at, now, fail, take_row, put_row = host.at, host.now, host.fail, host.take
 local COST = work.COST
 
 local OPEN_MAX, NAMES_MAX, INLINE_BYTES, PORTION = 1000000, 200, 256, 100
-local HOUR, DAY = 3600000, 86400000
+local HOUR, DAY, REVIEW_MS, REVIEWED_MAX = 3600000, 86400000, 1000, 1000
 local STATES = { 'ready', 'delayed', 'running', 'finishing', 'failed' }
 local STORED_STATES = { 'ready', 'delayed', 'running', 'finishing', 'failed', 'queued' }
 
@@ -18,6 +18,7 @@ local payloads = work.payloads
 --   { name, 'unknown', id }  the row of a task that has ended with an unknown outcome, until its `keep` is over
 --   { name, 'late', id }     the same, once a result has come; RESULT is in the row, whatever its size
 --   { name, 'turn' }         the id of the one suspect task that may run      { name, 'suspect', id }  one that waits for that turn
+--   { name, 'review' }       the timer of that name is armed
 local counters = work.counters
 
 -- The fields of a row, which script/host/task_rows.c reads, too. INPUT and RESULT are packed values, or their sizes if they are in
@@ -164,27 +165,39 @@ local function make_ready(name, id, row)
   if lost and lost >= min(2, declared[name].tries - 1) then
     if counters:has({ name, 'turn' }) then
       counters:put({ name, 'suspect', id }, true)
+      task_life.review_turn(name)
       return put(name, 'delayed', id, row)
     end
     counters:put({ name, 'turn' }, id)
-    if row[NOTES].rank then at(now() + declared[name].lease, 'suspect', name, id) end
+    task_life.review_turn(name)
   end
   counters:add('serial', 1)
   put(name, enter_queue(name, id, row[NOTES] or NO_NOTES), id, row)
 end
 
--- A suspect whose group may not run would hold up those of other groups, so the turn goes to the next one, in a circle.
-work.on('suspect', function(_, name, id)
-  local row = counters:get({ name, 'turn' }) == id and tasks:get({ name, 'queued', id })
-  if not row then return end
-  local group = row[NOTES].rank.group
-  local key = counters:pairs({ name, 'suspect' }, { after = { name, 'suspect', id }, limit = 1 })() or counters:first({ name, 'suspect' })
-  if not (key and group and work.queues.waits(name, group)) then return at(now() + declared[name].lease, 'suspect', name, id) end
-  tasks:del({ name, 'queued', id })
-  work.queues.leave(name, id, row[NOTES].rank)
-  counters:del({ name, 'turn' })
-  make_ready(name, key[3], take_row(tasks, name, 'delayed', key[3]))
-  make_ready(name, id, row)
+---A suspect whose group may not run would hold up those of other groups. Call this when that may have begun: a timer then passes the turn on.
+---@param name string
+function task_life.review_turn(name)
+  if work.queues.is_plain(name) or counters:has({ name, 'review' }) or not counters:first({ name, 'suspect' }) then return end
+  counters:put({ name, 'review' }, true)
+  at(now() + REVIEW_MS, 'review', name)
+end
+
+work.on('review', function(_, name)
+  local function may_run(row) return work.queues.may_run(name, row[NOTES].rank) end
+  counters:del({ name, 'review' })
+  local id = counters:get({ name, 'turn' })
+  local row = id and tasks:get({ name, 'queued', id })
+  if not row or may_run(row) then return end
+  for key in counters:pairs({ name, 'suspect' }, { limit = REVIEWED_MAX }) do
+    if may_run(tasks:get({ name, 'delayed', key[3] })) then
+      tasks:del({ name, 'queued', id })
+      work.queues.leave(name, id, row[NOTES].rank)
+      counters:del({ name, 'turn' })
+      make_ready(name, key[3], take_row(tasks, name, 'delayed', key[3]))
+      return make_ready(name, id, row)
+    end
+  end
 end)
 
 ---Call it when a task ends an attempt, or needs none any more. It frees the task's place in its group, and among the suspects.
