@@ -74,7 +74,8 @@ function Model:begin(task, lease)
 end
 
 function Model:fail(task, code)
-  if task.stopped or task.attempt == TRIES then task.state, task.outcome = 'ended', task.stopped and 'CANCELLED' or code else self:make_ready(task) end
+  if not task.stopped and task.attempt < TRIES then return self:make_ready(task) end
+  task.state, task.outcome = 'ended', task.stopped and 'CANCELLED' or code
 end
 
 local function run(seed, reached)
@@ -135,7 +136,8 @@ local function run(seed, reached)
 
   function steps.pause()
     local group, pauses = any_group(), random(3) == 1
-    assert.equal(pauses ~= (model:group(group or WHOLE).paused or false), flows.call(m, pauses and 'tasks.pause' or 'tasks.resume', 'job', group))
+    local has_changed = flows.call(m, pauses and 'tasks.pause' or 'tasks.resume', 'job', group)
+    assert.equal(pauses ~= (model:group(group or WHOLE).paused or false), has_changed)
     model:group(group or WHOLE).paused = pauses
   end
 
@@ -154,7 +156,9 @@ local function run(seed, reached)
     leases.dead = dead
     for _, lease in ipairs(leases) do
       local wanted = {}
-      for _, task in ipairs(lease) do wanted[#wanted + 1] = task.state == 'running' and task.lease == lease and not task.stopped and task.id or nil end
+      for _, task in ipairs(lease) do
+        if task.state == 'running' and task.lease == lease and not task.stopped then table.insert(wanted, task.id) end
+      end
       if wanted[1] and lease ~= dead then
         assert.same(wanted, flows.call(m, 'job.renew', { lease.name }))
         lease.expires = model.now + LEASE_MS
