@@ -286,6 +286,7 @@ function m.commands.repeated(_, count, ...) for _ = 1, count do cron.next(...) e
 function m.queries.why(_, ...) local due, why = cron.next(...) return due == nil and why end]]))
     local longest = '0 3 * * *' .. (' '):rep(491)
     assert.same({ 3 * HOUR }, m:query('m.next', longest, 0))
+    assert.same({ 3 * HOUR }, m:query('m.next', '0 3 * * *', 0, 'UTC'))
     contains('at most 500 bytes', m:query('m.why', longest .. ' ', 0))
     contains('five fields', m:query('m.why', '5m', 0))
     contains("the hour is '2?'", m:query('m.why', '0 2\255 * * *', 0))
