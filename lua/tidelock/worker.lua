@@ -356,6 +356,7 @@ local function report(self, list, refills)
   local outcomes = {}
   for i, attempt in ipairs(list) do outcomes[i] = attempt.outcome end
   local counted, err
+  refills = refills and not list[1].repeated -- if `done` has parked the cluster, only its timer can be skipped for good
   if refills then counted, err = exchange(self, outcomes) else counted, err = request(self, 'report', outcomes) end
   local first, refused, is_full = list[1], err and REFUSED[err.code], err and err.code == 'QUOTA'
   if (refused or is_full) and list[2] then

@@ -122,6 +122,23 @@ describe('a Lua worker', function()
     assert(exchanges >= 3 and not (said.NOT_COUNTED or said.BUDGET))]]
   end)
 
+  it('repeats an exchange as a report, so that a `done` which has parked the cluster is left to its timer', function() passes [[
+    local new_client, exchanges = c.back.client, 0
+    function c.back.client(...)
+      local client = new_client(...)
+      local call = client.call
+      function client.call(self, name, ...)
+        if name ~= 'm.t.exchange' then return call(self, name, ...) end
+        exchanges = exchanges + 1
+        return nil, { code = 'TIMEOUT', definite = false }
+      end
+      return client
+    end
+    c:work('m.t', function() return 'r' end, { on_error = function() end })
+    order(1)
+    assert(ended(1).result == 'r' and exchanges == 1, exchanges)]]
+  end)
+
   it('calls an error definite only if task.fail says so, and isolates a bad result', function() passes [[
     c:work('m.t', function(id, task)
       if id == 1 then task.fail('NO', 'no', { definite = true, retry = false, data = 5 }) end
