@@ -7,13 +7,15 @@ local call, code, settle, take, report = flows.call, flows.code, flows.settle, f
 local SERVICE = [[
 local m = { name = 'm', version = %d, state = { rows = 'map' }, commands = {}, queries = {}, flows = {} }
 local function log(ctx, value) ctx.db.rows:put(ctx.id(), value) end
+local calls = 0
 m.tasks = { bare = { backoff = 0 }, job = { backoff = 0, timeout = '1h', %s
   done = function(ctx, input, result, err)
     if input == 'bug' then error 'bug' end
     log(ctx, { input, result or err.code, ctx.user or err and err.definite })
   end,
   progress = function(ctx, input, value)
-    log(ctx, { input, value })
+    calls = calls + 1
+    log(ctx, { input, value == 'count' and calls or value })
     if value == 'refuse' then return nil, { code = 'NO', message = 'not so' } end
   end } }
 function m.commands.order(ctx, input, options, name) return ctx.task(name or 'job', input, options) end
@@ -22,6 +24,7 @@ function m.commands.cancel(ctx, id) return ctx.cancel_task(id) end
 function m.commands.start(ctx, name, input) ctx.start(name, 'a', input) end
 function m.commands.cancel_flow(ctx) return ctx.cancel_flow 'a' end
 function m.commands.signal(ctx, name) return ctx.signal('a', name) end
+function m.commands.who(ctx) return { ctx.user, ctx.session } end
 function m.queries.flow(ctx, id) return ctx.flow(id) end
 function m.queries.log(ctx) return ctx.db.rows:list { keys = ctx.all } end
 function m.flows.ranked(flow)
@@ -31,7 +34,7 @@ end
 function m.flows.own(flow, last)
   for i = 1, 40 do flow.step('s', function(ctx) if i == last then ctx.cancel_flow(flow.id) end log(ctx, i) end) end
 end
-m.flows.undone = { run = function(flow) flow.task('job', 'book') flow.wait 'go' flow.step('s', function(ctx) log(ctx, 'went on') end) end,
+m.flows.undone = { run = function(flow, input) flow.task('job', input) flow.wait 'go' flow.step('s', function(ctx) log(ctx, 'went on') end) end,
   cancel = function(flow) flow.step('undo', function(ctx) log(ctx, 'undone') end) end }
 return m]]
 
@@ -130,6 +133,15 @@ describe('a limit', function()
     assert.same({ 3, 1 }, { #log(), count_groups() })
     settle(m, 60100)
     assert.equal(0, count_groups())
+  end)
+
+  it('can be raised in a full state, so that the backlog drains', function()
+    call(m, 'limit', 'a', { running = 0 })
+    order(1, 'a')
+    assert(m:limit('quota', 1))
+    assert.equal('QUOTA', code(m:call('m.limit', 'b', { running = 1 })))
+    call(m, 'limit', 'a', { running = 1 })
+    assert.equal('1', (inputs()))
   end)
 
   it('can be set by init', function()
@@ -252,13 +264,23 @@ describe('a flow', function()
   end
 
   it('is cancelled before an advance that was due already, and runs its `cancel`', function()
-    call(m, 'start', 'undone')
+    call(m, 'start', 'undone', 'book')
     report(m, take(m)[1], true)
     assert(m:call('m.signal', 'go'))
     assert(m:call 'm.cancel_flow')
     settle(m)
     assert.same({ { 'book', true }, 'undone' }, log())
     assert.is_false(call(m, 'cancel_flow'))
+  end)
+
+  it('that is cancelled keeps a failed `done`, for which its `cancel` waits', function()
+    call(m, 'start', 'undone', 'bug')
+    local task = take(m)[1]
+    report(m, task, true)
+    call(m, 'cancel_flow')
+    assert.same({ {}, 'failed' }, { log(), m:query('m.tasks.show', task.id).state })
+    assert.is_nil(flows.deploy(m, (SERVICE:format(2, ''):gsub("error 'bug'", ''))))
+    assert.same({ { 'bug', true }, 'undone' }, log())
   end)
 
   it('that is cancelled stops its running task, which keeps its slot', function()
@@ -285,6 +307,23 @@ describe('progress', function()
     assert.same({ { 'x', 'b' }, { 'x', 'c' }, { 'x', 'again' } }, log())
   end)
 
+  it('finds the module as it was loaded, also after another report of the same call', function()
+    order(1) order(2)
+    local reports = take(m, 2)
+    for _, one in ipairs(reports) do one.number, one.value = 1, 'count' end
+    call(m, 'job.progress', reports)
+    assert.same({ { 1, 1 }, { 2, 1 } }, log())
+  end)
+
+  it("of an end user's task gets only public errors, also without `done`", function()
+    m = machine.new { m = flows.module('', 1, [[
+      m.commands.order = { allow = 'users', run = function(ctx) ctx.task 'job' end }
+      function m.tasks.job.progress(ctx) ctx.db.rows:put('seen', select(2, pcall(function() return nil .. 1 end)).message) end]]) }
+    assert(m:entry(4, machine.pack 'm.order' .. machine.pack {} .. machine.pack { '', 0, 0, 'issuer|ann' }))
+    assert.is_true(send(take(m)[1], 1, 0))
+    assert.matches('only its operators can see why', m:query('m.row', 'seen'))
+  end)
+
   it('that fails changes nothing, and tells the worker why', function()
     order 'x'
     local task = take(m)[1]
@@ -303,6 +342,25 @@ describe('an exchange', function()
     assert.is_true(m:status().next_due_ms > m.now + 5000)
     assert.same({ { false }, answer[2] }, (m:call('m.job.exchange', { outcome(first, 'r') }, 'next', 1)))
     assert.equal(1, #log())
+  end)
+
+  it('in a batch leaves the later commands their client, as progress does', function()
+    order(1)
+    local task, session = take(m)[1], m:session('open', 10000)
+    local batch = { { 'm.job.progress', { { { id = task.id, key = task.key, attempt = 1, number = 1, value = 0 } } } }, { 'm.who', {} },
+      { 'm.job.exchange', { { outcome(task, 'r') }, 'next', 1 } }, { 'm.who', {} } }
+    local _, answers = assert(m:entry(5, machine.pack(batch) .. machine.pack { session, 1, 0, 'ann' }))
+    assert.same({ { 'ann', session }, { 'ann', session } }, { answers[2], answers[4] })
+    assert.same({ { 1, 0 }, { 1, 'r' } }, log())
+  end)
+
+  it('in a batch does not lend later commands the space that is reserved for open work', function()
+    order(1)
+    local task, big = take(m)[1], ('x'):rep(20000)
+    assert(m:entry(C.ENTRY_RUNTIME, machine.pack(10) .. machine.pack(2 ^ 20)))
+    repeat until not m:call('m.order', big)
+    local _, err = m:batch { { 'm.job.exchange', { { outcome(task, 'r') }, 'next', 1 } }, { 'm.order', { big .. big } } }
+    assert.same({ 'QUOTA', 2 }, { err.code, err.command })
   end)
 
   it('leaves a `done` that fails to its timer', function()

@@ -9,8 +9,8 @@ work.on('task_limit', function(ctx, name, group, given)
   group = rawequal(group, ctx.all) and queues.WHOLE or queues.check_group(group, 'ctx.task_limit: the group', 'BAD_ARGS')
   local limits, why = queues.read_limits(given)
   if not limits then fail('SCRIPT_ERROR', 'ctx.task_limit: the limits ' .. why) end
-  queues.set(name, group, 'limits', next(limits) and limits)
-  host.admit()
+  local had_limits = queues.set(name, group, 'limits', next(limits) and limits)
+  if next(limits) and not had_limits then host.admit() end -- a full state must not keep a backlog from draining
 end, COST.order)
 
 work.on('cancel_task', function(_, id)
@@ -35,14 +35,6 @@ work.on('cancel_flow', function(_, id)
 end, COST.order)
 
 work.on('cancel', function(_, id, key)
-  local row, state = flow_life.find(id)
-  if not row or row.key ~= key or row.cancelled then return end
-  for _, task in ipairs(row.tasks or {}) do
-    if task then task_life.stop(task) end
-  end
-  if not flow_life.declared[row.name].cancel then -- flow_life.cancel would free the slots of attempts that still run
-    row.tasks = nil
-    flows:put({ state, id }, row)
-  end
-  flow_life.cancel(id)
+  local row = flow_life.find(id)
+  if row and row.key == key and not row.cancelled then flow_life.cancel(id, false, task_life.stop) end
 end, COST.order)

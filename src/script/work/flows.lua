@@ -424,11 +424,11 @@ function flow_life.retry(id)
   return state == 'failed'
 end
 
----Ends a flow. If it declares `cancel`, that runs first, once the outcomes of its tasks are known.
+---Ends a flow. Without `force`, its `cancel` runs first, once the outcomes of its tasks are known. Returns false if that has taken over.
 ---@param id string
----@param force? boolean end it without `cancel`
----@return boolean cancelled false if `cancel` has already taken over
-function flow_life.cancel(id, force)
+---@param force? boolean
+---@param cancel_task? fun(id: integer): boolean in place of an operator's way to cancel its tasks
+function flow_life.cancel(id, force, cancel_task)
   local row, state = need(id)
   local compensates = (declared[row.name].cancel or row.cancelled) and not force
   if compensates and row.cancelled then return row.reopened ~= nil and flow_life.retry(id) end
@@ -442,7 +442,7 @@ function flow_life.cancel(id, force)
     finish_cancelled(id, row, state)
   end
   for _, task in ipairs(row.tasks or {}) do
-    if task then task_life.cancel(task, compensates) end
+    if task then (cancel_task or task_life.cancel)(task, compensates) end
   end
   return true
 end

@@ -18,7 +18,7 @@ local function deliver(ctx, name, item)
   end
   row[NOTES], notes.progress = notes, { item.attempt, item.number }
   tasks:put(key, row) -- first, because the function may cancel its task
-  host.as_timer(notes.for_user)
+  host.for_user(notes.for_user)
   local parent = ('%s progress %d %.0f'):format(row[KEY], item.attempt, item.number)
   local result, err = host.call(parent, notes.restored, progress, ctx, task_life.input_of(item.id, row), item.value)
   if result == nil and err ~= nil then error(err, 0) end
@@ -35,7 +35,7 @@ local function report(ctx, name, items)
       fail('BAD_ARGS', 'a report of progress is { id, key, attempt, number, value }')
     end
     host.charge(COST.item)
-    local ok, answer = pcall(deliver, ctx, name, item)
+    local ok, answer = host.as_timer(pcall, deliver, ctx, name, item)
     if not ok then
       local err = host.reveal(answer)
       local code, message = type(err) == 'table' and rawget(err, 'code'), type(err) == 'table' and rawget(err, 'message')

@@ -351,7 +351,7 @@ end
 local function pause(name, group, paused)
   need(name)
   local was_paused = queues.set(name, group or WHOLE, 'paused', paused or nil)
-  host.fit(true)
+  if paused then host.fit(true) end
   return was_paused ~= paused
 end
 

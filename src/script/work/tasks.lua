@@ -29,7 +29,7 @@ local counters = work.counters
 --   lost     leases that it has lost in a row           last      its flow is being cancelled, so it gets no further attempt
 --   rank     its priority and group                     stopped   its service has cancelled it, so its worker is told to stop
 --   progress  the attempt and number of the last report
---   traceparent  of the call that ordered the task     for_user  an end user has caused it, so `done` gets public errors
+--   traceparent  of the call that ordered the task     for_user  an end user has caused it, so `done` and `progress` get public errors
 local KEY, INPUT, SINCE, ATTEMPTS, RESULT, NOTES = 1, 2, 3, 4, 5, 6
 local NO_NOTES = {}
 
@@ -319,7 +319,7 @@ function task_life.order(name, input, rank, flow, key, restored)
     fail('QUOTA', 'the service has 1,000,000 open tasks, which is the limit; start workers, or cancel tasks (tidelock tasks)')
   end
   if not key then key, restored = host.key(id, name) end
-  local traceparent, for_user = host.traceparent(), task.done and host.for_user()
+  local traceparent, for_user = host.traceparent(), (task.done or task.progress) and host.for_user()
   local notes = (flow or traceparent or restored or for_user or rank)
     and { flow = flow, restored = restored or nil, traceparent = traceparent, for_user = for_user, rank = rank } or nil
   put_row(tasks, name, rank and enter_queue(name, id, notes) or 'ready', id, key, store(id, INPUT, packed), now(), 0, false, notes)
@@ -396,8 +396,7 @@ end
 ---@param id integer
 ---@param timer integer the id of that timer, which is due now
 function task_life.run_done_now(ctx, name, id, timer)
-  host.as_timer()
-  pcall(function()
+  host.as_timer(pcall, function()
     host.cancel(now(), timer)
     host.charge(COST.call + COST.item)
     local result, err = run_done(ctx, name, id)

@@ -148,8 +148,7 @@ local function report(ctx, name, items)
   return counted, timer
 end
 
--- Several outcomes share the entry of their timer, so only a single one needs its `done` here. A call of `done` expects the module as it
--- was loaded, which the host restores only between commands and timers.
+-- Several outcomes share the entry of their timer, so only a single one needs its `done` here.
 local function exchange(ctx, name, items, lease, most)
   local counted, timer = report(ctx, name, items)
   local taken = take(ctx, name, lease, most, floor(declared[name].lease / LEASE_STEPS))
