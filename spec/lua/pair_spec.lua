@@ -182,6 +182,23 @@ end
     assert.same({}, both.found)
   end)
 
+  it('gives the real ids to tasks with a group, and to what `done` orders within an exchange', function()
+    local ranked = TRIP .. [[
+      function s.commands.order(ctx) return { ctx.task('book', 1, { group = 'a' }), ctx.task 'book', ctx.task('book', 1, { priority = 9 }) } end
+      function s.tasks.book.done(ctx) ctx.db.rows:put(ctx.id(), s.commands.order(ctx)) end ]]
+    local both = begin(machine.new { s = ranked .. 'return s' }, ranked .. [[
+      s.version, s.state.own = 2, 'map'
+      s.migrate = { [2] = function(ctx) for i = 1, 99 do ctx.db.own:put(i, 1, { ttl = 1000 }) end end }
+      return s]])
+    both:call 'order'
+    for i = 1, 4 do
+      local task = both.real:query('s.tasks.list', false, 'running').rows[1]
+      both:call('book.exchange', { task and { id = task.id, key = task.key, attempt = 1, result = i } }, 'lease ' .. i, 1)
+    end
+    both:pass(20000)
+    assert.same({ {}, 9 }, { both.found, both.other:query('s.tasks.counts').tasks.book.ready })
+  end)
+
   it('ignores what only code of runtime 10 saves in flows and steps', function()
     local real = machine.new { runtime = 9, s = TRIP .. 'return s' }
     real:entry(C.ENTRY_RUNTIME, machine.pack(10))
