@@ -11,6 +11,7 @@ local calls = 0
 m.tasks = { bare = { backoff = 0 }, job = { backoff = 0, timeout = '1h', %s
   done = function(ctx, input, result, err)
     if input == 'bug' then error 'bug' end
+    if input == 'no value' then return print end
     log(ctx, { input, result or err.code, ctx.user or err and err.definite })
   end,
   progress = function(ctx, input, value)
@@ -361,6 +362,12 @@ describe('an exchange', function()
     repeat until not m:call('m.order', big)
     local _, err = m:batch { { 'm.job.exchange', { { outcome(task, 'r') }, 'next', 1 } }, { 'm.order', { big .. big } } }
     assert.same({ 'QUOTA', 2 }, { err.code, err.command })
+  end)
+
+  it('gives `done` the same outcome as its timer does, if it returns a function', function()
+    local id = order 'no value'
+    call(m, 'job.exchange', { outcome(take(m)[1], 'r') }, 'next', 1)
+    assert.matches('the answer', m:query('m.tasks.show', id).error.message)
   end)
 
   it('leaves a `done` that fails to its timer', function()

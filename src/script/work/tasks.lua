@@ -401,6 +401,7 @@ function task_life.run_done_now(ctx, name, id, timer)
     host.charge(COST.call + COST.item)
     local result, err = run_done(ctx, name, id)
     if result == nil and err ~= nil then error(err, 0) end
+    if result ~= nil then host.pack(result, 'the answer') end -- a timer fails if its result cannot be stored
   end)
 end
 
