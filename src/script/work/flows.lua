@@ -427,7 +427,7 @@ end
 ---Ends a flow. Without `force`, its `cancel` runs first, once the outcomes of its tasks are known. Returns false if that has taken over.
 ---@param id string
 ---@param force? boolean
----@param cancel_task? fun(id: integer): boolean in place of an operator's way to cancel its tasks
+---@param cancel_task? fun(id: integer, gently: any): boolean in place of an operator's way to cancel its tasks
 function flow_life.cancel(id, force, cancel_task)
   local row, state = need(id)
   local compensates = (declared[row.name].cancel or row.cancelled) and not force

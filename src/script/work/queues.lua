@@ -340,7 +340,8 @@ local function need(name) return declared[name] or fail('NOT_FOUND', ("there is 
 
 local function list_groups(ctx, name, page, limit)
   need(name)
-  local rows, count = { not page and describe_group(ctx, name, WHOLE) or nil }, 0
+  local rows, count = {}, 0 ---@type table[], integer
+  if not page then rows[1] = describe_group(ctx, name, WHOLE) end
   for key in counters:pairs({ name, Q, 'group' }, { after = { name, Q, 'group', page or NO_GROUP }, limit = limit + 1 }) do
     if count == limit then return { rows = rows, next = rows[#rows].group } end
     count, rows[#rows + 1] = count + 1, describe_group(ctx, name, key[4])
