@@ -37,9 +37,9 @@ void origin_note(lua_State *L)
     origins->next = ORIGIN_HOST;
 }
 
-void origin_set_for_user(lua_State *L)
+void origin_set_for_user(lua_State *L, bool is_for_user)
 {
-    vm_of(L)->origins.for_user = true;
+    vm_of(L)->origins.for_user = is_for_user;
 }
 
 bool origin_is_for_user(lua_State *L)
