@@ -363,8 +363,9 @@ static int cron_next(lua_State *L)
 {
     const struct slice text = scratch_take_text(L, 1, "cron.next");
     const double ms = lua_type(L, 2) == LUA_TNUMBER ? lua_tonumber(L, 2) : -1;
-    const bool is_local = !lua_isnoneornil(L, 3) &&
-                          !(lua_type(L, 3) == LUA_TSTRING && slice_is(scratch_take_text(L, 3, "cron.next"), "UTC"));
+    const bool is_utc =
+        lua_type(L, 3) == LUA_TSTRING && lua_objlen(L, 3) == 3 && strcmp(lua_tostring(L, 3), "UTC") == 0;
+    const bool is_local = !lua_isnoneornil(L, 3) && !is_utc;
     if (!(ms >= 0 && ms / 1000 < (double)last_second + 1))
         return luaL_error(L, "cron.next: the time must be in ms, like ctx.now, and in the years 1970 to 9999");
     if (is_local && lua_type(L, 3) != LUA_TSTRING)
