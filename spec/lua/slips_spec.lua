@@ -11,13 +11,16 @@ end
 
 local SELECTION = with(LOOP, { by = "'n'", keys = '1' })
 local SELECTOR = { from = '1', to = '5' }
+local RANK = { priority = '7', group = "'Some group'" }
 
 -- Correct calls of each function. An argument is the text of an expression, or a table of such texts, each of which slips in turn.
 local CALLS = {
   ['ctx.id'] = { {} }, ['ctx.uuid'] = { {} }, ['ctx.map'] = { {} },
   ['ctx.at'] = { { 'ctx.now + 5000', "'tick'" } }, ['ctx.after'] = { { '5000', "'tick'" } }, ['ctx.cancel'] = { { '1' } },
   ['ctx.emit'] = { { "'topic'", "'Some key'", ROW } }, ['ctx.fail'] = { { "'NO'", "'not now'", ROW } }, ['ctx.call'] = { { "'s.idle'" } },
-  ['ctx.log'] = { { "'text'" } }, ['ctx.random'] = { { '2', '9' } }, ['ctx.task'] = { { "'job'", ROW } }, ['ctx.copy'] = { { ROW } },
+  ['ctx.log'] = { { "'text'" } }, ['ctx.random'] = { { '2', '9' } }, ['ctx.copy'] = { { ROW } },
+  ['ctx.task'] = { { "'job'", ROW, RANK } }, ['ctx.task_limit'] = { { "'job'", "'Some group'", { running = '2', per_minute = '9' } } },
+  ['ctx.cancel_task'] = { { '1' } }, ['ctx.cancel_flow'] = { { "'open id'" } },
   ['ctx.start'] = { { "'waits'", "'new id'", ROW, { replace = 'true' } } }, ['ctx.signal'] = { { "'open id'", "'go'", ROW } },
   ['ctx.flow'] = { { "'open id'" } },
 
@@ -34,7 +37,7 @@ local CALLS = {
   ['map:list'] = { { with(SELECTION, { row = 'function(key) return key end' }) } },
   ['map:by'] = { { "'n'", SELECTOR, LOOP } }, ['map:count'] = { { "'n'", SELECTOR } }, ['map:one'] = { { "'n'", SELECTOR } },
 
-  ['flow.step'] = { { "'one'", 'function() return 1 end' } }, ['flow.task'] = { { "'job'", ROW } },
+  ['flow.step'] = { { "'one'", 'function() return 1 end' } }, ['flow.task'] = { { "'job'", ROW, RANK } },
   ['flow.tasks'] = { { "{ { 'job', 1 } }" } }, ['flow.sleep'] = { { "'5s'" } }, ['flow.wait'] = { { "'go'", "'5s'" } },
   ['flow.restart'] = { { ROW } },
 }
@@ -67,7 +70,10 @@ local REASONS = {
   ['a duration in seconds is also one in ms'] = { 'ctx.after 1 seconds', 'map:%a+ %d.ttl seconds', 'flow.%a+ %d seconds' },
   ['a time that has passed is due at once, and specs may start their clock at 0'] = { 'ctx.at 1 duration' },
   ['a string of digits is a duration in ms'] = { 'flow.sleep 1 type', 'flow.wait 2 type' },
-  ['a row may hold the id of a timer, or none'] = { 'ctx.cancel 1 nil' },
+  ['a row may hold the id of a timer or a task, or none'] = { 'ctx.cancel 1 nil', 'ctx.cancel_task 1 nil' },
+  ['a task needs no priority, group or limit'] = { '%a+.task 3 nil', '%a+.task 3 {}', '%a+.task 3.%a+ nil', 'ctx.task_limit 3 {}',
+    'ctx.task_limit 3.[%a_]+ nil' },
+  ['a group may be an integer'] = { '%a+.task 3.group type', 'ctx.task_limit 2 type' },
   ['an event needs no key'] = { "ctx.emit 2 ''", 'ctx.emit 2 nil' },
   ['the call is refused all the same'] = { 'ctx.fail 2 %S+', 'map:need 3 %S+' },
   ['it is a bound of the same type'] = { "map:range [12] ''" },

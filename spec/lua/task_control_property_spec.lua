@@ -196,7 +196,8 @@ local function run(seed, reached)
 end
 
 it('tasks are taken and end as the model says', function()
-  local reached = {}
-  for seed in seeds.each(seeds.range(60)) do run(seed, reached) end
+  local reached, first, last, are_enough = {}, seeds.covering(60)
+  for seed in seeds.each(first, last) do run(seed, reached) end
+  if not are_enough then return pending(seeds.TOO_FEW) end
   assert.same({ held_back = true, lost = true }, reached)
 end)

@@ -252,9 +252,11 @@ function M.probe(runtime, extra)
   local roots, requires, is_receiver = { 'ctx', 'operator', unpack(RECEIVERS) }, {}, {}
   for _, receiver in ipairs(RECEIVERS) do is_receiver[receiver] = true end
   for _, name in ipairs(read_globals(runtime)) do roots[#roots + 1] = name end
-  for i, name in ipairs(libraries) do
-    roots[#roots + 1] = name:match '[^.]*$'
-    requires[i] = ('local %s = require %q'):format(roots[#roots], name)
+  for _, name in ipairs(libraries) do
+    if name ~= 'tidelock.cron' or runtime >= 10 then
+      roots[#roots + 1] = name:match '[^.]*$'
+      requires[#requires + 1] = ('local %s = require %q'):format(roots[#roots], name)
+    end
   end
   for _, list in ipairs { M.plain, M.values, M.long, M.operands, extra or {}, roots } do
     for _, expression in ipairs(list) do
