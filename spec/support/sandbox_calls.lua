@@ -268,6 +268,7 @@ function M.probe(runtime, extra)
   self.source = SERVICE:gsub('%$(%u+)',
     { POWER = runtime >= 3 and 'a ^ b' or 'a, b',
       GLOBALS = runtime >= 3 and '_G' or 'false', LIBRARIES = table.concat(requires, '\n'), MAKERS = table.concat(makers, '\n') })
+  if runtime < 5 then self.source = self.source:gsub('ctx%.all', 'nil') end -- there, nil selects all rows
   local host = machine.new { runtime = runtime }
   self:install(host)
   for i, path in ipairs(select(2, host:cost('probe.discover', self:encode(roots), words))) do
