@@ -438,6 +438,8 @@ local function why_no_writes(list, leader, confirmed)
     -- A leader whose disk others have filled hands over at the next write.
     if node.id == leader and ((node.parked_at or 0) > 0 or node.full) then return ', and cannot take writes: THEY STOP' end
     if node.id == leader and node.catching_up_blocks_writes then return ', and WRITES WAIT until it has applied its log' end
+    local is_paused = node.memory_pauses and node.memory_pauses.present_ms >= 100 -- as for the problem apply_paused
+    if node.id == leader and is_paused then return ', and WRITES WAIT until it has written its snapshot' end
   end
   if taking * 2 <= voters then return ', and WRITES STOP: ' .. entries_taken(voters, taking) end
 end
