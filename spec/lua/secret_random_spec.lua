@@ -188,7 +188,7 @@ describe('the secret', function()
     local lo, hi, what = core.buffer(), core.buffer(), core.buffer()
     repeat
       local told = core.buffer()
-      C.compare_tell(other_state, C.buffer_slice(lo), C.buffer_slice(hi), told)
+      C.compare_tell(other_state, C.buffer_slice(lo), C.buffer_slice(hi), nil, told)
     until C.compare_with(own_state, lo, hi, C.buffer_slice(told), what) ~= C.COMPARE_PART
     snapshot.thaw(own, own_state)
     snapshot.thaw(other, other_state)

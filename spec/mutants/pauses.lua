@@ -17,4 +17,7 @@ return {
   { name = 'pause_waits_for_a_diverged_peer', fault = 'A pause does not recall the view that a comparison with a peer holds.',
     file = 'replica/state/pause.c', find = 'diverge_recall(replica);', replace = '',
     spec = 'sim/replica_pause', case = 'recalls a comparison with a diverged peer' },
+  { name = 'entries_wait_for_long_queries', fault = 'Long queries are not interrupted, so writes wait until they have ended.',
+    file = 'replica/state/pause.c', find = 'long_query_recall(replica);', replace = '',
+    spec = 'sim/replica_pause', case = 'delays no write, and says why it has timed out' },
 }

@@ -37,7 +37,7 @@ function S.thaw(m, frozen) C.machine_thaw(m.m, frozen) end
 function S.query(m, name, ...)
   local frozen, results = S.freeze(m), ffi.new 'struct machine_results[1]'
   m.reader = m.reader or ffi.gc(C.reader_new(0), C.reader_free)
-  C.reader_query(m.reader, frozen, core.slice(name), core.slice(machine.pack { n = select('#', ...), ... }), 0, nil, results)
+  C.reader_query(m.reader, frozen, core.slice(name), core.slice(machine.pack { n = select('#', ...), ... }), 0, nil, nil, results)
   S.thaw(m, frozen)
   local one = results[0].list[0]
   local value = machine.unpack(ffi.string(results[0].bytes.data + one.offset, one.size))

@@ -26,7 +26,7 @@ M.FORMAT = [[return { name = 'packed', version = 1,
     end
   end }]]
 
-M.PAUSE_COUNTS = { 'begun', 'recalled', 'handovers', 'cancelled', 'formats_given_up', 'installed' }
+M.PAUSE_COUNTS = { 'begun', 'recalled', 'interrupted', 'handovers', 'cancelled', 'formats_given_up', 'installed' }
 
 -- A leader may hand over to a higher priority just after a write. Status is then right that nobody leads, and is compared with a new write.
 local ELECTIONS_MAX = 3

@@ -67,7 +67,7 @@ static void tell_part(struct slice end, unsigned __int128 sum, struct buffer *ou
 }
 
 /* Each part ends where the next begins; the last where all of them do. */
-static void tell_parts(struct view_cursor *cursor, uint64_t count, struct buffer *out)
+static void tell_parts(struct view_cursor *cursor, uint64_t count, struct cancel *cancel, struct buffer *out)
 {
     struct slice key;
     struct slice value;
@@ -75,7 +75,7 @@ static void tell_parts(struct view_cursor *cursor, uint64_t count, struct buffer
     uint64_t at = 0;
     uint64_t parts = 1;
     pack_array(out, COMPARE_PARTS);
-    for (; view_cursor_next(cursor, &key, &value); at++) {
+    for (; !cancel_poll(cancel) && view_cursor_next(cursor, &key, &value); at++) {
         if (at == count * parts / COMPARE_PARTS) {
             tell_part(key, sum, out);
             sum = 0;
@@ -87,7 +87,8 @@ static void tell_parts(struct view_cursor *cursor, uint64_t count, struct buffer
     tell_part(slice_make(NULL, 0), sum, out);
 }
 
-void compare_tell(const struct machine_frozen *frozen, struct slice lo, struct slice hi, struct buffer *out)
+void compare_tell(const struct machine_frozen *frozen, struct slice lo, struct slice hi, struct cancel *cancel,
+                  struct buffer *out)
 {
     uint64_t count = view_count(frozen->view, lo, hi);
     struct view_cursor *cursor = view_cursor_open(frozen->view, lo, hi, false);
@@ -96,7 +97,7 @@ void compare_tell(const struct machine_frozen *frozen, struct slice lo, struct s
     if (count <= COMPARE_ROWS)
         tell_rows(cursor, count, out);
     else
-        tell_parts(cursor, count, out);
+        tell_parts(cursor, count, cancel, out);
     view_cursor_close(cursor);
 }
 
@@ -221,7 +222,8 @@ static void say_rotten(const struct view *view, struct slice key, struct slice v
     snapshot_say(what, ", which nobody put: memory rotted");
 }
 
-bool compare_self(const struct machine_frozen *frozen, struct buffer *from, uint64_t bytes_max, struct buffer *what)
+bool compare_self(const struct machine_frozen *frozen, struct buffer *from, uint64_t bytes_max,
+                  struct cancel *cancel, struct buffer *what)
 {
     struct slice key = {0};
     struct slice value;
@@ -233,7 +235,7 @@ bool compare_self(const struct machine_frozen *frozen, struct buffer *from, uint
     uint64_t bytes = 0;
     struct view_cursor *cursor = view_cursor_open(frozen->view, buffer_slice(from), slice_make(NULL, 0), false);
     while (well && !more && view_cursor_next_kept(cursor, &key, &value, &kept)) {
-        more = bytes >= bytes_max;
+        more = bytes >= bytes_max || cancel_poll(cancel);
         struct hash128 hash = tree_row_hash(key, value);
         sum += (unsigned __int128)hash.hi << 64 | hash.lo;
         bytes += key.size + value.size;

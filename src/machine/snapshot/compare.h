@@ -9,6 +9,7 @@
 #ifndef MACHINE_SNAPSHOT_COMPARE_H
 #define MACHINE_SNAPSHOT_COMPARE_H
 
+#include "base/cancel.h"
 #include "base/slice.h"
 
 struct machine_frozen;
@@ -16,8 +17,9 @@ struct machine;
 
 enum { COMPARE_PARTS = 16, COMPARE_ROWS = 48 };
 
-/* Tells of the rows with lo <= key < hi (empty: open): appends one MessagePack value, at most some 64 KiB. */
-void compare_tell(const struct machine_frozen *frozen, struct slice lo, struct slice hi, struct buffer *out);
+/* Tells of the rows with lo <= key < hi (empty: open): appends one MessagePack value, at most some 64 KiB. Discard it after a cancel. */
+void compare_tell(const struct machine_frozen *frozen, struct slice lo, struct slice hi, struct cancel *cancel,
+                  struct buffer *out);
 
 enum compare_verdict {
     COMPARE_SAME,    /* all these rows are the same here */
@@ -30,11 +32,11 @@ enum compare_verdict {
 enum compare_verdict compare_with(const struct machine_frozen *frozen, struct buffer *lo, struct buffer *hi,
                                   struct slice told, struct buffer *what);
 
-/* Checks from row *from on (empty: the first) that the rows' bytes are those that were put; about bytes_max of them.
+/* Checks from row *from on (empty: the first) that the rows' bytes are those that were put; about bytes_max of them, or fewer after a cancel.
  * Sets *from to the next row; empty: that was the end. False: `what` names a row that is not, or says that the rows do
  * not sum to the digest (looked at when one call sees all). */
 bool compare_self(const struct machine_frozen *frozen, struct buffer *from, uint64_t bytes_max,
-                  struct buffer *what);
+                  struct cancel *cancel, struct buffer *what);
 
 /* Flips a bit of a row's value in memory: of the first user row from the given rank on (wrapping) whose value is then
  * still a value. Names the row in `what`. For proofs that it is found. False: no such row. */

@@ -39,6 +39,7 @@ static void hand_over(struct replica *replica, struct machine_job *job)
     if (job->type == MACHINE_JOB_THAW) {
         CHECK(gate->views >= thawed(job));
         gate->views -= thawed(job);
+        gate->thaws++;
     }
     replica->env.apply(replica->env.context, job);
 }
@@ -81,6 +82,7 @@ void gate_returned(struct replica *replica, const struct machine_job *job)
 {
     struct gate *gate = &replica->gate;
     gate->jobs--;
+    gate->thaws -= job->type == MACHINE_JOB_THAW;
     if ((job->type == MACHINE_JOB_FREEZE || job->type == MACHINE_JOB_SHARE) && job->frozen != NULL)
         gate->views++;
     for (size_t i = 0; i < job->reached; i++)

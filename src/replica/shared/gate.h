@@ -26,6 +26,7 @@ enum { GATE_JOBS_MAX = 32 };
 struct gate {
     size_t jobs;  /* at the machine */
     size_t views; /* of its state: handed out, and not yet on their way back */
+    size_t thaws; /* THAW jobs at the machine */
     bool shut;
     struct machine_job *OWNED_BY(shared) * waiting; /* for room, or until the gate opens; oldest first */
     size_t waiting_count, waiting_capacity;

@@ -45,9 +45,9 @@ void world_check_pause(struct world_node *node)
     const bool has_fetched = replica->snapshots.receive.state >= RECEIVE_BUILDING;
     node->handover_at = handover_at;
     node->fetched_in_pause = has_fetched && (node->fetched_in_pause || replica_is_paused(replica));
-    if (!replica_is_paused(replica))
+    if (!replica->applier.pause.is_waiting)
         return;
-    node->world->pauses.handovers += has_handed_over;
+    node->world->pauses.handovers += has_handed_over && replica_is_paused(replica);
     /* The jobs of threads always end. An entry, a peer or a client may never come. */
     if (!has_work_in_progress(node))
         checker_break(node->world->checker,
@@ -63,12 +63,11 @@ void world_machine_job_done(struct world_node *node, struct machine_job *job, st
     const struct replica *replica = node->replica;
     const uint64_t count_before = replica->applier.pause.count;
     const size_t waiting_before = replica->views.count;
+    const bool lacks_room = job->results.lacks_room;
     pauses->installed += job->type == MACHINE_JOB_SWAP && node->fetched_in_pause;
     replica_machine_done(node->replica, job, now);
-    if (replica->applier.pause.count == count_before)
-        return;
-    pauses->begun++;
-    pauses->recalled += waiting_before - replica->views.count;
+    pauses->begun += replica->applier.pause.count - count_before;
+    pauses->recalled += lacks_room ? waiting_before - replica->views.count : 0;
 }
 
 void world_begin_format(struct snapshot_job *job)

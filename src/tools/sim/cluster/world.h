@@ -144,6 +144,7 @@ void replica_world_view_room(struct replica_world *world, uint32_t node, struct 
 struct replica_world_pauses {
     uint64_t begun;
     uint64_t recalled;         /* long queries that waited for a reader */
+    uint64_t interrupted;      /* long queries that had begun to run */
     uint64_t handovers;        /* that a paused leader began */
     uint64_t cancelled;        /* snapshots of low priority */
     uint64_t formats_given_up; /* for the default format */
