@@ -94,27 +94,36 @@ struct member_observer {
     } seen[RAFT_MEMBERS_MAX];
 };
 
-/* The attempts of a leader to give up leadership by itself (give_way.c, leadership_transfer.c). Each kind has a rate
- * limit, so nodes that all have the same problem do not pass leadership around for ever.
+/* In the order in which a turn looks at them. The last one is left to the ticks of links/give_up.c. */
+enum give_way_reason {
+    REASON_SLOW_DISK,
+    REASON_FULL,
+    REASON_NO_SNAPSHOT,
+    REASON_REPLAY,
+    REASON_PAUSED,
+    REASON_CUT_LOG,
+    REASON_SLOW_LINKS,
+    REASONS_COUNT
+};
+
+/* The attempts of a leader to give up leadership by itself (give_way.c, leadership_transfer.c). Each reason has a pause,
+ * so nodes that all have the same problem do not pass leadership around for ever.
  *
  * Invariant: only a stopping node has `tried_at_stop`. */
 struct handover {
-    uint64_t handed_at;    /* boot_ms of the last handover because of the disk; 0: none counts */
-    raft_term handed_term; /* its term */
-    /* How many handovers since the disk had space have led to another term, and back to this node. */
-    uint32_t elections;
-    uint64_t rest_until;      /* boot_ms before which this full node does not campaign */
-    bool rests;               /* the core knows that */
-    raft_term ordered_term;   /* the last term that an operator wanted this node to lead */
-    uint64_t replay_retry_at; /* boot_ms before which a leader that is far behind tries no further handover */
+    struct attempt {
+        uint64_t at; /* boot_ms of the last one for this reason; 0: none counts */
+        raft_term term;
+        uint64_t pause_ms;  /* if the attempt has fixed the length of its pause */
+        uint32_t doublings; /* if the pause doubles */
+    } attempts[REASONS_COUNT];
+    uint64_t rest_until;    /* boot_ms before which this full node does not campaign */
+    bool rests;             /* the core knows that */
+    raft_term ordered_term; /* the last term that an operator wanted this node to lead */
     /* The boot_ms since which a peer waits for entries that only another voter has; 0: none does. */
     uint64_t stranded_since;
-    uint32_t steps_down; /* how often it has stepped down for such a peer since it had an intact snapshot */
-    bool tried_at_stop;  /* the node is stopping, and has tried a transfer */
-    raft_term slow_term; /* the last term in which this leader began a transfer because its disk was slow */
-    uint64_t slow_at;    /* the last boot_ms at which an entry of this leader had waited for an election timeout */
-    uint64_t
-        slow_wait_ms; /* an entry must wait this long before the next such transfer; 0: there was none lately */
+    bool tried_at_stop; /* the node is stopping, and has tried a transfer */
+    uint64_t slow_at;   /* the last boot_ms at which an entry of this leader had waited for an election timeout */
     /* A leader times one entry at a time, on its own disk and on those of the others. */
     struct timed_entry {
         raft_index index;

@@ -2,6 +2,7 @@
 #ifndef REPLICA_MEMBERS_MEMBERS_H
 #define REPLICA_MEMBERS_MEMBERS_H
 
+#include "replica/members/data.h"
 #include "replica/replica.h"
 
 struct peer;
@@ -86,6 +87,10 @@ void leadership_transfer_end(struct replica *replica);
 
 /* Once a turn, after the core has heard who can lead. */
 void give_way_turn(struct replica *replica);
+/* Hands over or steps down, and returns true, if the reason holds, its pause is over, and there is a successor. */
+bool give_way_for(struct replica *replica, enum give_way_reason reason);
+/* False if this node has given up lately for slow links, and the leader that sends this TimeoutNow can just as well stay. */
+bool give_way_admits_handover(struct replica *replica, const struct message *timeout_now);
 /* The disk has space again, so the next full disk causes a handover at once. */
 void give_way_disk_recovered(struct replica *replica);
 
