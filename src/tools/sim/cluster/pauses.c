@@ -40,7 +40,7 @@ static bool has_work_in_progress(const struct world_node *node)
 void world_check_pause(struct world_node *node)
 {
     const struct replica *replica = node->replica;
-    const uint64_t handover_at = replica->handover.attempts[REASON_REPLAY].at;
+    const uint64_t handover_at = replica->handover.attempts[REASON_PAUSED].at;
     const bool has_handed_over = handover_at != node->handover_at && handover_at != 0;
     const bool has_fetched = replica->snapshots.receive.state >= RECEIVE_BUILDING;
     node->handover_at = handover_at;
