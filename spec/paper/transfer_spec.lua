@@ -91,6 +91,18 @@ describe('leadership transfer (thesis §3.10)', function()
     assert.is_false(s:step(PROPOSE, function(event) event.propose.count = 1 end).proposal_refused)
   end)
 
+  it('leaves a successor that has caught up late a whole time-out for its election, and no more', function()
+    local s = leader()
+    s:step(PROPOSE, function(e) e.propose.count = 1 end)
+    transfer(s, 3)
+    for _ = 1, 2 do
+      s:pass(50)
+      for peer = 2, 3 do acknowledge(s, peer, 3) end
+    end
+    assert.equal(3, tonumber(s:status().transfer_to))
+    assert.equal(FAILED, tonumber(s:pass(50).transfer))
+  end)
+
   it('is asked for again with each heartbeat, for the message may be lost', function()
     local s = leader()
     transfer(s, 3)

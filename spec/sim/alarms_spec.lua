@@ -12,4 +12,6 @@ describe('transient faults', function()
     end
     if #failures > 0 then error(table.concat(failures, '\n'), 0) end
   end)
+
+  it('let a successor on slow disks finish its election, seed 429', function() assert.is_nil(alarms(429)) end)
 end)
