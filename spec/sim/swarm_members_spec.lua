@@ -1,4 +1,5 @@
 -- Seeds of the simulator in which members come and go (src/tools/sim/swarm/churn.c); SEEDS=A..B runs others.
+local core = require 'spec.support.core'
 local swarm = require 'spec.support.swarm'
 
 local seeds = require 'spec.support.seeds'
@@ -17,5 +18,20 @@ describe('a swarm', function()
       print(('churn: %d changes asked for, %d granted; %d nodes joined, %d were removed, %d lost their disks; %d strikes'):format(
         sums.asked, sums.granted, sums.joined, sums.removed, sums.lost, sums.strikes))
     end
+  end)
+
+  it('does not take the members from a leader that the others have replaced', function()
+    local W = require 'spec.support.replicas'
+    local C = core.load 'tools/sim/swarm/swarm_private.h'
+    swarm.run(1, { churn = 1, fault_ms = 0 }, false, function(running)
+      local w = setmetatable({ world = C.swarm_world(running) }, W)
+      local old = w:leader()
+      assert.is_true(C.swarm_is_member(running, old))
+      C.replica_world_pause(w.world, old, 600000)
+      w:until_true('another leads', function() return w:leader() ~= old end, 60000)
+      w:crash(w:leader())
+      assert.equal(old, w:leader())
+      assert.is_false(C.swarm_is_member(running, old))
+    end)
   end)
 end)

@@ -66,7 +66,8 @@ local function with_format(packed_list)
   return machine.pack(list)
 end
 
-function M.run(seed, options, traced)
+-- `at_rest` gets the swarm after its verdict.
+function M.run(seed, options, traced, at_rest)
   if not bundles then
     local buffer = core.buffer()
     C.builtin_bundles(buffer)
@@ -87,6 +88,7 @@ function M.run(seed, options, traced)
     C.replica_world_trace(C.swarm_world(swarm), ffi.new('struct trace_sink', { C.transcript_gather, transcript }))
   end
   C.swarm_run(swarm, r)
+  if at_rest then at_rest(swarm) end
   C.swarm_run_lasting_fault(swarm)
   local compares_status = ffi.string(r.phase) == 'lasting fault' and not (options and options.ignores_status)
   local lie = r.broken == nil and compares_status and find_false_status(swarm, r.nodes) or nil
