@@ -10,7 +10,7 @@ local transfer = {
     { 'tidelock transfer', 'the node that answers and lacks the least of the log leads' },
   },
   paragraphs = { [[The leader waits until the other node has caught up, and then tells it to start an election. Commands wait meanwhile, and go
-    to the new leader. If the other node does not take over within an election time-out (CONFLICT), the old leader continues. A leader that gets
+    to the new leader. If the other node declines, or does not take over in time (CONFLICT), the old leader continues. A leader that gets
     SIGTERM hands over in the same way. If node ID does not answer the leader, the command waits for it, as it may have just started.]] },
   options = { common.to(), common.timeout '5s', common.json() },
 }

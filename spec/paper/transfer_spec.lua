@@ -5,7 +5,7 @@ local new, only, configuration = server.new, server.only, server.configuration
 local FOLLOWER, CANDIDATE, LEADER = 0, 2, 3
 local REQUEST_VOTE, VOTE_RESPONSE, APPEND, APPEND_RESPONSE, TIMEOUT_NOW = 0, 1, 2, 3, 5
 local PROPOSE, READ, DELAY_CAMPAIGN, TRANSFER, CAMPAIGN = 2, 5, 9, 14, 15
-local BEGUN, REFUSED, FAILED, OVER = 1, 2, 3, 4
+local NONE, BEGUN, REFUSED, FAILED, OVER, DECLINED = 0, 1, 2, 3, 4, 5
 
 local function acknowledge(s, peer, index, more)
   local fields = { success = true, match_index = index, epoch = 1 }
@@ -101,6 +101,17 @@ describe('leadership transfer (thesis §3.10)', function()
     end
     assert.equal(3, tonumber(s:status().transfer_to))
     assert.equal(FAILED, tonumber(s:pass(50).transfer))
+  end)
+
+  it('ends at once if its goal declines, but not if another voter does', function()
+    local s = leader()
+    local function decline(id) return s:step('RAFT_EVENT_PEER_DECLINES', function(e) e.peer.peer = id end) end
+    transfer(s, 3)
+    decline(2)
+    assert.equal(3, tonumber(s:status().transfer_to))
+    assert.equal(DECLINED, tonumber(decline(3).transfer))
+    assert.equal(NONE, tonumber(decline(3).transfer))
+    assert.is_false(s:step(PROPOSE, function(e) e.propose.count = 1 end).proposal_refused)
   end)
 
   it('is asked for again with each heartbeat, for the message may be lost', function()

@@ -21,7 +21,7 @@ describe('a leader whose disk is nearly full', function()
       w:until_true('another leads', function() return w:leader() ~= node and w:leader() ~= W.NOBODY end, 5000)
       w:equal()
       -- In the last round its log has a closed segment, so it may make room by itself.
-      if round < 3 then assert.is_false(w:call(w:leader(), 'tidelock.transfer', node + 1).ok) end
+      if round < 3 then assert.matches('did not take over, because it is full', w:call(w:leader(), 'tidelock.transfer', node + 1).message) end
       small(w, node, 0)
       w:run(2000) -- it notices that
       assert.is_true(w:call(w:leader(), 'tidelock.transfer', node + 1).ok)

@@ -1,6 +1,6 @@
 -- A leader whose links are too slow for its load reports them, and steps down if it serves nobody (replica/links/give_up.c).
 local W = require 'spec.support.replicas'
-local C = W.C
+local C = require 'spec.support.core'.load('replica/replica_private.h')
 
 local ELECTION_MS = 1000
 local RATE = 50000 -- bytes a second on a slow link: enough to keep its leader (replica/links/slow_frames.c)
@@ -257,6 +257,21 @@ describe('a node that has given up', function()
     w:run(40000)
     assert.equal(leader, w:leader())
     takes_over(w, 120000)
+  end)
+
+  case('says that it declines, so that no write waits for it', function()
+    local w, leader = given_up()
+    local ends, longest, core = now(w) + 40000, 0, C.replica_world_replica(w.world, leader).core
+    local transfers = core.transfers
+    while now(w) < ends do
+      local asked_at = now(w)
+      local reply = w:call(leader, 'counter.add', 'a')
+      assert.is_true(reply.ok)
+      longest = math.max(longest, reply.at - asked_at)
+      w:run(100)
+    end
+    assert.is_true(longest < ELECTION_MS / 4, longest)
+    assert.is_true(core.transfers > transfers)
   end)
 
   case("takes over at an operator's order, and may then give up again", function()

@@ -284,9 +284,9 @@ describe('a peer frame', function()
       assert.same({ is_new and 77 or 0, not is_new }, { tonumber(answer.applies_next), answer.disk.slow })
       local order = there_and_back(function(m)
         m.type, m.raft.type, m.raft.from, m.raft.to, m.is_automatic = 3, C.RAFT_TIMEOUT_NOW, 1, 2, is_new
-        m.is_optional = is_new
+        m.is_optional, m.transfer = is_new, is_new and 7 or 0
       end)
-      assert.same({ is_new, is_new }, { order.is_automatic, order.is_optional })
+      assert.same({ is_new, is_new, is_new and 7 or 0 }, { order.is_automatic, order.is_optional, tonumber(order.transfer) })
     end
   end)
 

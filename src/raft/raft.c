@@ -418,6 +418,10 @@ static void take_rare_event(struct raft *raft, const struct raft_event *event)
     case RAFT_EVENT_TRANSFER:
         transfer_begin(raft, event->transfer.to);
         break;
+    case RAFT_EVENT_PEER_DECLINES:
+        if (raft->transfer_to == event->peer.peer)
+            transfer_fail(raft, RAFT_TRANSFER_DECLINED);
+        break;
     case RAFT_EVENT_CAMPAIGN:
         election_campaign(raft);
         break;

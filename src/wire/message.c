@@ -283,11 +283,10 @@ static void encode_raft(struct buffer *out, const struct message *message)
         encode_snapshot(out, &message->snapshot);
         break;
     case RAFT_TIMEOUT_NOW:
-        encode_raft_head(out, message->is_automatic ? 2 : 0, message);
-        if (message->is_automatic) {
-            pack_boolean(out, true);
-            pack_boolean(out, message->is_optional);
-        }
+        encode_raft_head(out, 3, message);
+        pack_boolean(out, message->is_automatic);
+        pack_boolean(out, message->is_optional);
+        pack_u64(out, message->transfer);
         break;
     default:
         UNREACHABLE();
@@ -330,7 +329,7 @@ static void encode_later(struct buffer *out, const struct message *message)
     case MESSAGE_ALIVE:
         pack_array(out, 2);
         pack_u64(out, message->alive.kind);
-        pack_u64(out, message->alive.term);
+        pack_u64(out, message->alive.number);
         break;
     default:
         UNREACHABLE();
@@ -561,6 +560,7 @@ static void decode_raft(struct fields *fields, struct message *message)
     case RAFT_TIMEOUT_NOW:
         message->is_automatic = fields->left > 0 && field_boolean(fields);
         message->is_optional = fields->left > 0 && field_boolean(fields);
+        message->transfer = fields->left > 0 ? field_number(fields) : 0;
         break;
     default:
         fields->bad = true;
@@ -598,8 +598,8 @@ static bool decode_later(struct fields *fields, struct message *message)
         message->read.lease = fields->left > 0 && field_boolean(fields);
         return true;
     case MESSAGE_ALIVE:
-        message->alive.kind = (enum alive_kind)field_u64(fields, ALIVE_RECEIPT);
-        message->alive.term = field_number(fields);
+        message->alive.kind = (enum alive_kind)field_u64(fields, ALIVE_DECLINE);
+        message->alive.number = field_number(fields);
         return true;
     default:
         return false;
@@ -695,6 +695,7 @@ enum status message_decode(struct slice bytes, struct message *message, size_t *
     message->applies_next = 0;
     message->is_automatic = false;
     message->is_optional = false;
+    message->transfer = 0;
     message->snapshot = (struct message_snapshot){0};
     if (!decode_body(slice_make(at + MESSAGE_HEADER_BYTES, body), message))
         return STATUS_INVALID;

@@ -93,14 +93,15 @@ struct message_hello {
 };
 
 enum alive_kind {
-    ALIVE_ASK,    /* the dialler asks for an echo */
-    ALIVE_ECHO,   /* the acceptor has read from this connection (replica/links/deadlines.c) */
-    ALIVE_RECEIPT /* a follower is receiving a large frame from its leader (replica/links/slow_frames.c) */
+    ALIVE_ASK,     /* the dialler asks for an echo */
+    ALIVE_ECHO,    /* the acceptor has read from this connection (replica/links/deadlines.c) */
+    ALIVE_RECEIPT, /* a follower is receiving a large frame from its leader (replica/links/slow_frames.c) */
+    ALIVE_DECLINE  /* a follower will not take over (replica/members/leadership_transfer.c) */
 };
 
 struct message_alive {
     enum alive_kind kind;
-    raft_term term; /* in a receipt: the follower's term */
+    uint64_t number; /* in a receipt: the follower's term; in a decline: the transfer */
 };
 
 /* State digests to compare, sent with AppendEntries and its answer (replica/state/digest_agreement.c). If all fields
@@ -254,6 +255,7 @@ struct message {
     struct message_disk disk; /* in the answer to AppendEntries */
     bool is_automatic;        /* in TimeoutNow: no operator has asked for this transfer */
     bool is_optional;         /* in an automatic TimeoutNow: the leader could stay */
+    uint64_t transfer;        /* in TimeoutNow: its number; 0: the sender is 0.11.0, which cannot read a decline */
     /* In the answer to AppendEntries: the first entry that the sender has not applied. */
     raft_index applies_next;
     struct message_snapshot snapshot; /* in INSTALL_SNAPSHOT and FETCH: the file that is offered */

@@ -46,7 +46,7 @@ static void grant_grace(struct replica *replica, struct link *link)
         return;
     replica->links.probes.busy_at = now;
     const struct message receipt = {.type = MESSAGE_ALIVE,
-                                    .alive = {.kind = ALIVE_RECEIPT, .term = replica->core.effects.term}};
+                                    .alive = {.kind = ALIVE_RECEIPT, .number = replica->core.effects.term}};
     (void)link_send_message(replica, link->peer, &receipt, NULL, 0);
 }
 

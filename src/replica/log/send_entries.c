@@ -49,6 +49,7 @@ bool log_send_raft(struct replica *replica, struct message *message, const struc
     if (message->raft.type == RAFT_TIMEOUT_NOW) {
         message->is_automatic = !operator_awaits_transfer(replica);
         message->is_optional = message->is_automatic && transfer_is_optional(replica);
+        message->transfer = replica->core.transfers;
     }
     if (message->raft.type == RAFT_APPEND_ENTRIES)
         (void)log_find_chain(replica, append->prev_log_index, append->prev_log_term, &message->prev_chain);

@@ -2,7 +2,7 @@
  * node ends.
  *
  * The core lets the other node catch up, and tells it to campaign. Meanwhile it takes no proposals: they wait here, and
- * go to the next leader. After an election time-out the core gives up, and this node leads on. tidelock.transfer may
+ * go to the next leader. If that node declines or takes too long, this node leads on. tidelock.transfer may
  * name a member; without one, the voter that lacks least takes over. Its answer is {leader, term}, once that node
  * leads.
  *
@@ -114,6 +114,24 @@ void leadership_transfer_turn(struct replica *replica)
     give_way_turn(replica);
 }
 
+/* A node that only lacks links stays silent, because it may have them when the leader repeats its TimeoutNow. */
+bool leadership_transfer_declines(struct replica *replica, const struct message *timeout_now)
+{
+    if (give_way_admits_handover(replica, timeout_now) && !replica->disk_space.log_full &&
+        !replica->handover.rests && raft_get_standing(replica->core.raft, replica->identity.id) != RAFT_UNABLE)
+        return false;
+    const struct message answer = {.type = MESSAGE_ALIVE, .alive = {ALIVE_DECLINE, timeout_now->transfer}};
+    if (timeout_now->transfer != 0)
+        (void)link_send_message(replica, timeout_now->raft.from, &answer, NULL, 0);
+    return true;
+}
+
+void leadership_transfer_declined(struct replica *replica, node_id by, uint64_t transfer)
+{
+    if (transfer == replica->core.transfers) /* the answer to an earlier one may come late */
+        replica_step(replica, &(struct raft_event){.type = RAFT_EVENT_PEER_DECLINES, .peer = {.peer = by}});
+}
+
 /* --- by request --------------------------------------------------------------------------------------------------------------- */
 
 static void end_well(struct replica *replica, struct pending *request, node_id leader)
@@ -189,6 +207,9 @@ void leadership_transfer_effects(struct replica *replica)
     if (replica->core.effects.transfer == RAFT_TRANSFER_FAILED)
         end_all(replica, ERROR_CONFLICT,
                 "node %llu did not take over within an election time-out: the old leader leads on");
+    if (replica->core.effects.transfer == RAFT_TRANSFER_DECLINED)
+        end_all(replica, ERROR_CONFLICT,
+                "node %llu did not take over, because it is full, parked or stopping: the old leader leads on");
     if (replica->core.effects.transfer != RAFT_TRANSFER_BEGUN)
         requests_retry_waiting(replica); /* what waited for it */
 }

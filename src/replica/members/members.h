@@ -78,6 +78,9 @@ void leadership_transfer_serve(struct replica *replica, struct pending *request)
 void leadership_transfer_turn(struct replica *replica);
 /* The core has said whether a transfer began or failed. */
 void leadership_transfer_effects(struct replica *replica);
+/* True if this node will not take over. It then says so to the leader, which passes that to the second function. */
+bool leadership_transfer_declines(struct replica *replica, const struct message *timeout_now);
+void leadership_transfer_declined(struct replica *replica, node_id by, uint64_t transfer);
 /* Some node leads: answers those who asked for a transfer. */
 void leadership_transfer_leader_known(struct replica *replica);
 /* Last in a turn: a stopping leader gives up leadership, once the requests in its log are answered. */

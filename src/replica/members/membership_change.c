@@ -285,10 +285,12 @@ static void transfer(struct replica *replica)
 void change_transfer_ended(struct replica *replica)
 {
     struct membership_change *all = &replica->change;
-    if (!all->transferring || replica->core.effects.transfer != RAFT_TRANSFER_FAILED)
+    const bool is_declined = replica->core.effects.transfer == RAFT_TRANSFER_DECLINED;
+    if (!all->transferring || (replica->core.effects.transfer != RAFT_TRANSFER_FAILED && !is_declined))
         return;
     all->transferring = false;
-    give_back(replica, "that node did not take over within an election time-out");
+    give_back(replica, is_declined ? "that node declined to take over"
+                                   : "that node did not take over within an election time-out");
 }
 
 /* How far the voters are towards the entry `last`, in sum. */

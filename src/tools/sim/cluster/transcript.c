@@ -228,7 +228,8 @@ void transcript_message(struct transcript *t, const struct message *message)
         transcript_number(t, "bytes", message->records.size);
         break;
     case MESSAGE_ALIVE:
-        transcript_text(t, "message", (const char *[]){"AskEcho", "Echo", "Receipt"}[message->alive.kind]);
+        transcript_text(t, "message",
+                        (const char *[]){"AskEcho", "Echo", "Receipt", "Decline"}[message->alive.kind]);
         break;
     }
 }
