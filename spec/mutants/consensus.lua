@@ -98,7 +98,7 @@ return {
     spec = 'sim/replica_replay', case = 'ends sooner than an election would' },
   { name = 'replay_includes_the_first_commit', fault = 'A new leader counts the wait for its first commit as replay, and hands over.',
     file = 'replica/members/give_way.c', find = 'behind_since > replica->health.led_at ? behind_since : replica->health.led_at',
-    replace = 'replica->health.led_at', seed = 86, workload = 'alarms' },
+    replace = 'replica->health.led_at', spec = 'sim/replica_replay', case = 'its first commit as replay' },
   { name = 'replay_patience_outlasts_slow_disks', fault = 'A new leader that applies its log stays because of syncs that were slow long ago.',
     file = 'replica/members/give_way.c', find = 'return patience_ms < limit_ms ? patience_ms : limit_ms;', replace = 'return patience_ms;',
     spec = 'sim/replica_replay', case = 'after the disks have recovered from slow syncs' },

@@ -128,6 +128,22 @@ describe('a node that replays its log', function()
     assert.same({ 0, before }, { w:leader(), term(w) })
   end)
 
+  it('does not count the wait for its first commit as replay', function()
+    local w = open()
+    w:start(0)
+    w:equal()
+    w:run(TIMEOUT_MS)
+    w:crash(1)
+    for _ = 1, 10 * TIMEOUT_MS do
+      if w:leader() == W.NOBODY then w:run(1) end
+    end
+    local leader, before = w:leader(), term(w)
+    C.replica_world_hang(w.world, 2 - leader, 8 * TIMEOUT_MS)
+    C.replica_world_hang_machine(w.world, leader, 8.75 * TIMEOUT_MS)
+    w:run(15 * TIMEOUT_MS)
+    assert.same({ leader, before }, { w:leader(), term(w) })
+  end)
+
   it('leads without further elections if all voters replay', function()
     local w = open()
     for node = 0, 2 do replay(w, node) end
