@@ -50,8 +50,8 @@ return { nodes, said, own, sum }
       ['said[1].metrics.tidelock_clients_max, said[1].metrics.process_max_fds = 300, 460'] =
         '1\tthe node accepts at most 300 clients, because it may open only 460 files\n',
       ['said[1].metrics.tidelock_clients_max = 2100'] = '', -- memory limits them, not files
-      ['said[1].metrics.process_resident_memory_bytes = 2^33.5'] =
-        '1\tthe process uses 11585 of its 16384 MiB of memory, and a snapshot needs more\n',
+      ['said[1].metrics.process_resident_memory_bytes = 2^33.9'] = '1\tthe process uses 15287 of its 16384 MiB of memory\n',
+      ['said[1].metrics.process_resident_memory_bytes = 0.8 * 2^34'] = '', -- a state with headroom, and its copy
       ['for _, n in ipairs(nodes) do n.memory, n.service.limits = { state = 9 }, { state_bytes = 10 } end'] =
         '0\tthe state takes 90% of the limit state_bytes; at 100%, commands that add data are refused\n',
       ['said[1].metrics.tidelock_log_sync_duration_seconds_sum = 5'] = '',
