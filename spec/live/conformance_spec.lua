@@ -619,7 +619,7 @@ describe('every client', function()
     end)
 
     it('keeps a result that a full state refuses, and meanwhile reports the small ones', function()
-      use_own_cluster('env TIDELOCK_MEMORY_BYTES=100000000 ' .. P.BIN)
+      use_own_cluster('env TIDELOCK_MEMORY_BYTES=128MiB ' .. P.BIN)
       work(2, "tries = 1, lease = '1m'")
       order { { wait = 'open', bytes = 250000 }, { wait = 'open', result = 2 }, { result = 3 } }
       progress { attempts = 2 }

@@ -303,7 +303,7 @@ describe('a node with little memory for live queries', function()
   it('ends one of the user who has the most for a newcomer', function()
     local p = processes.new(1)
     finally(function() p:close() end)
-    p:start(1, 'n1', ('--machine %s --cluster %s --memory-bytes 64MiB'):format(p:write('s.lua', SERVICE:format(1, "'guests'")), p.line))
+    p:start(1, 'n1', ('--machine %s --cluster %s --memory-bytes 128MiB'):format(p:write('s.lua', SERVICE:format(1, "'guests'")), p.line))
     p:ready()
     assert.equal('BUSY\tok\n', p:says(('run %s %d %s'):format(p:write('script.lua', PRELUDE .. [[
       local kept, code = {}, 'ok'

@@ -244,7 +244,7 @@ describe('a service with tasks', function()
   end)
 
   it('reports that the reserve for open work refuses orders, although the state is far from full', function()
-    start('--memory-bytes 64MiB --machine ' .. p:write('club.lua', CLUB))
+    start('--memory-bytes 128MiB --machine ' .. p:write('club.lua', CLUB))
     for round = 1, 100 do
       if post('fill', { 200 }):find 'QUOTA' then break end
       assert(round < 100, 'the state never fills')

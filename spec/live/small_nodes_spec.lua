@@ -71,6 +71,24 @@ describe('a cluster of small nodes', function()
   end)
 end)
 
+describe('a node with less than the least memory', function()
+  it('is refused at its first start, and only warns once it has data', function()
+    local p = P.new(2)
+    finally(function() p:close() end)
+    local own, remedy = '127.0.0.1:' .. p.ports[1], 'has 100 MiB of memory, and under load it can take 128 MiB: give it'
+    local founding = '--machine examples/kv.lua --cluster 1=' .. own
+    for _, words in ipairs { founding, '--join 127.0.0.1:' .. p.ports[2] } do
+      p:says(('start --trust-local --id 1 --data %s --listen %s --memory-bytes 100MiB %s'):format(p:path 'n1', own, words), 78, remedy)
+    end
+    for _, mib in ipairs { 128, 100 } do
+      p:start(1, 'n1', ('--memory-bytes %dMiB %s'):format(mib, founding))
+      p:says('status --wait --timeout 60s --to ' .. own, 0)
+      assert.equal(mib == 100, p:read('n1.log'):find(remedy, 1, true) ~= nil)
+      p:stop(1)
+    end
+  end)
+end)
+
 describe('a snapshot that is larger than the memory of a node', function()
   it('is refused at the start and when the leader sends it, and loads once the node has more', function()
     local p = P.new(3)

@@ -18,10 +18,10 @@ describe('a snapshot that is too large for a node', function()
     p.times = '--heartbeat 20 --election 200' -- the leader offers a newer snapshot after 20 election timeouts without progress
     p:start(1, 'large', ('--cluster 1=%s --machine %s --memory-bytes 2GiB --snapshot-keep 0'):format(large, p:write('big.lua', SERVICE)))
     p:wait('the service is there', function() return p:run('query big.count --to ' .. large) == 0 end)
-    for first = 1, 1200, 200 do at_leader('call big.fill ' .. first) end
+    for first = 1, 1600, 200 do at_leader('call big.fill ' .. first) end
     at_leader 'snapshot'
     at_leader(('members add 2=%s --no-wait'):format(small))
-    p:start(2, 'small', '--memory-bytes 100MiB --join ' .. large)
+    p:start(2, 'small', '--memory-bytes 128MiB --join ' .. large)
 
     p:wait('the offer is refused twice', function() return refusals() >= 2 end)
     assert.is_true(fetched() < 32 * 2 ^ 20)

@@ -72,6 +72,24 @@ describe('the memory of a node', function()
     end
   end)
 
+  it('has room for all of its shares and the slack of the state, from the least memory to 4 GiB', function()
+    local least = C.MEMORY_LEAST_BYTES / MIB
+    for mib = least - 8, 4096 do
+      C.memory_budget_adopt { mib * MIB }
+      local sum = tonumber(C.memory_most_held()) / MIB
+      if mib == least - 8 or mib >= least then assert.equal(mib >= least, sum <= mib, ('%.2f of %d MiB'):format(sum, mib)) end
+      local json_mib = math.min(24, tonumber(C.memory_planned_share(C.MEMORY_OUTPUT)) / MIB / 2)
+      assert(json_mib < share 'MEMORY_OUTPUT', 'the largest result does not fit')
+    end
+  end)
+
+  it('keeps the sizes of the shares that become replicated limits', function()
+    for mib, sizes in pairs { [128] = { 4, 12 }, [256] = { 49, 33 }, [1024] = { 607, 78 }, [4096] = { 2561, 323 } } do
+      C.memory_budget_adopt { mib * MIB }
+      assert.same(sizes, { math.floor(share 'MEMORY_STATE'), math.floor(share 'MEMORY_LUA') })
+    end
+  end)
+
   it('lets a format read in far more memory than any node of that size verifies in', function()
     for mib = 0, 32768, 64 do
       C.memory_budget_adopt { mib * MIB }

@@ -34,17 +34,17 @@ local function fits(percent, row_bytes, is_beside)
 end
 
 describe('the state of a snapshot', function()
-  for _, row_bytes in ipairs { 16, 520, 50000 } do
+  for _, row_bytes in ipairs { 16, 520, 20000, 50000 } do
     it(('fits beside an old one at 40%% of the memory, and not at 46%%, with rows of %d bytes'):format(row_bytes), function()
       assert.same({ true, false }, { fits(40, row_bytes, true), fits(46, row_bytes, true) })
     end)
   end
 
   it('fits beside an old one at 45% with large rows, which the allocator hardly rounds', function()
-    assert.is_true(fits(45, 50000, true))
+    assert.same({ true, false }, { fits(45, 50000, true), fits(45, 20000, true) })
   end)
 
   it('is counted low for a start, which has no state to keep', function()
-    assert.same({ true, false }, { fits(140, 16, false), fits(150, 16, false) })
+    assert.same({ true, false }, { fits(200, 16, false), fits(210, 16, false) })
   end)
 end)

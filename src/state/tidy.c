@@ -9,6 +9,7 @@
 enum {
     /* A walk advances by this many bytes for each byte that is written, so it ends before a sixteenth of the state is replaced. */
     PACE = 16,
+    CROWDED_PACE = 64, /* a round then frees less, because it begins when there are fewer holes */
     DUE_BYTES_LEAST = 1024 * 1024,
     /* Looking at a row costs one unit, which is about one cache miss. */
     STEP_UNITS = 4096,
@@ -135,6 +136,11 @@ static bool needs_round(const struct tree *tree)
     return tree->copy == NULL && (has_missed || pool_is_sparse(&tree->pool)) && !has_view_of_last_round(tree);
 }
 
+static uint64_t pace(const struct tree *tree)
+{
+    return pool_is_crowded(&tree->pool) ? CROWDED_PACE : PACE;
+}
+
 /* Does one step, if there is anything to do. */
 static bool do_step(struct tree *tree)
 {
@@ -146,7 +152,7 @@ static bool do_step(struct tree *tree)
         pool_release_chunk(&tree->pool);
         done = MEM_HUGE_BYTES;
     } else if (tidy->is_walking) {
-        done = walk_on(tree) / PACE;
+        done = walk_on(tree) / pace(tree);
     } else if (needs_round(tree)) {
         if (pool_is_sparse(&tree->pool))
             pool_close_sparse(&tree->pool);
@@ -192,7 +198,7 @@ void tree_tidy_for_writes(struct tree *tree)
     if (pool_has_holes(&tree->pool))
         pool_release_holes(&tree->pool);
     for (size_t steps = 0; tidy->written * PACE >= DUE_BYTES_LEAST; steps++) {
-        const bool is_a_walk_behind = tidy->is_walking && tidy->written * PACE > tree_footprint(tree);
+        const bool is_a_walk_behind = tidy->is_walking && tidy->written * pace(tree) > tree_footprint(tree);
         if ((steps >= STEPS_PER_ENTRY && !is_a_walk_behind) || !do_step(tree))
             return;
     }
