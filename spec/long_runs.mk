@@ -1,7 +1,7 @@
 # The tests that take too long for `make test-more`.
 ## Long runs
 
-.PHONY: test-model test-moves sim new-seeds soak orders damage overload storm shadow-changes test-page screenshot test-shipping exhaustive ageing
+.PHONY: test-model test-moves sim new-seeds soak orders damage overload peaks storm shadow-changes test-page screenshot test-shipping exhaustive ageing
 
 sim: ## many seeds of the simulated worlds: SEEDS=1..500
 	@SEEDS=$(or $(SEEDS),1..500) $(MAKE) -s spec SPEC=spec/sim
@@ -27,6 +27,10 @@ damage: test-deps all ## DAMAGES=500 flips, zeroed blocks, cut and missing files
 
 overload: test-deps all ## three nodes of 256 MiB, far beyond each limit; ONLY=TRIAL; OVERLOAD=rlimit uses ulimit -v, not a cgroup
 	@OVERLOAD=$(or $(OVERLOAD),cgroup) $(RUN_SPEC) spec/live/overload_spec.lua
+
+peaks: $(call provide,python) all ## one node must stay within its memory: rows generated from SEED=1 for SECONDS_EACH=60, then fixed loads
+	@/usr/bin/python3 -B spec/live/memory/generated.py $(BUILD)/tidelock --seed $(or $(SEED),1) --seconds $(or $(SECONDS_EACH),60)
+	@/usr/bin/python3 -B spec/live/memory/loads.py $(BUILD)/tidelock
 
 storm: test-deps all ## load by all protocols under kills, pauses and cuts, RUNS=10 times SECONDS_EACH=60 (600: memory, too)
 	@for seed in $$(seq $(or $(RUNS),10)); do \

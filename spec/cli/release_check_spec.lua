@@ -2,8 +2,8 @@
 -- Needs: tools
 local P = require 'spec.support.processes'
 
-local ALL = 'test-page test-portable test-recipe test-arm64 bench-instructions ageing overload test-moves test-model damage storm fuzz bugs '
-  .. 'new-seeds test-dist test-shipping test-debian test-last-release test ' .. ('test-fresh '):rep(5)
+local ALL = 'test-page test-portable test-recipe test-arm64 bench-instructions ageing overload peaks test-moves test-model damage storm fuzz '
+  .. 'bugs new-seeds test-dist test-shipping test-debian test-last-release test ' .. ('test-fresh '):rep(5)
 local COMMIT = 'git -c user.name=spec -c user.email=spec@example.invalid commit -q --allow-empty -m change'
 
 describe('the release check', function()

@@ -12,6 +12,7 @@ arm64 test-arm64
 instructions bench-instructions
 ageing ageing
 overload overload
+peaks peaks
 moves test-moves
 model test-model
 damage damage
