@@ -1,6 +1,6 @@
 """Keeps one node's state at 95% of state_bytes while rows of other kinds and sizes replace its rows. Fails if the node passes its memory.
 
-The seed decides the rows and the orders of deletion. Sessions, snapshots and long queries run beside them, with the machine's timing.
+The seed decides each phase's rows and order of deletion. Sessions, snapshots and long queries run beside them, so no two runs are equal.
 """
 import argparse
 import collections
@@ -29,7 +29,8 @@ def draw_rows(dice: random.Random) -> tuple[str, Callable[[], int], str]:
 
 
 def draw_victims(dice: random.Random, runs: list[Run]) -> tuple[list[Run], str]:
-    orders = {'oldest': runs[:], 'newest': runs[::-1], 'alternate': runs[::2] + runs[1::2], 'shuffled': dice.sample(runs, len(runs)),
+    shuffled = random.Random(dice.random()).sample(runs, len(runs))
+    orders = {'oldest': runs[:], 'newest': runs[::-1], 'alternate': runs[::2] + runs[1::2], 'shuffled': shuffled,
               'smallest': sorted(runs, key=lambda run: run.size), 'largest': sorted(runs, key=lambda run: -run.size)}
     order = dice.choice(list(orders))
     return orders[order][:1 + int(len(runs) * dice.choice([0.3, 0.7, 1]))], order
@@ -94,7 +95,7 @@ def main() -> None:
             start_background(trial, settings.seed)
             deadline = time.monotonic() + settings.seconds
             while time.monotonic() < deadline:
-                runs = replace_rows(trial, dice, runs, deadline)
+                runs = replace_rows(trial, random.Random(dice.random()), runs, deadline)
             assert trial.metric('state_memory_bytes') > 0.9 * trial.state_bytes, 'the state is not full'
 
 

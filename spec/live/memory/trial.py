@@ -62,6 +62,7 @@ class Trial:
             time.sleep(0.1)
             with contextlib.suppress(Refused):
                 self.state_bytes = int(self.metric('state_memory_limit_bytes'))
+        self.command('limits', 'timers', '10000000')  # so that timers alone can fill the state
         self.call_bytes = int(self.command('limits', 'call_bytes'))
 
     def request(self, path: str, body: str | None = None, headers: dict[str, str] | None = None) -> bytes:
@@ -107,7 +108,7 @@ class Trial:
             try:
                 self.write(run)
             except Refused as refusal:
-                if refusal.args[0] != 'QUOTA':
+                if 'the state is full' not in str(refusal):
                     raise
                 break
             self.next_key += count
