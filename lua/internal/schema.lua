@@ -42,7 +42,7 @@ function schema.arguments(text, maps)
   for _, one in ipairs(list) do by_name[one.name] = arrange(one) end
   for space, word in text:gmatch '(%s*)(%S+)' do
     local named = by_name[word:match '^%[?([%w_]*)'] -- none: an old default holds a line break
-    last = named or last
+    last = assert(named or last)
     last.word = last.word and last.word .. (named and ' ' or space) .. word or word
   end
   return list
