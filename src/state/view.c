@@ -38,6 +38,11 @@ struct hash128 view_digest(const struct view *view)
     return view->digest;
 }
 
+bool view_holds_old_rows(const struct view *view)
+{
+    return view->retired_count > 0;
+}
+
 uint64_t view_rows(const struct view *view)
 {
     return view->rows;

@@ -12,6 +12,10 @@
 bool view_get(const struct view *view, struct slice key, struct slice *value);
 uint64_t view_count(const struct view *view, struct slice lo, struct slice hi);
 struct hash128 view_digest(const struct view *view);
+
+/* True if the tree has replaced or moved something that this view keeps. Only the tree's thread may ask. */
+bool view_holds_old_rows(const struct view *view);
+
 uint64_t view_rows(const struct view *view);
 uint64_t view_bytes(const struct view *view);
 
