@@ -31,6 +31,12 @@ enum { LARGE_ROW_ITEMS = 4000 }; /* keys and values */
  * ends such a run (budget_leave_slice), or else postpones the collector. */
 void upgrade_expect_large(lua_State *L, struct slice value);
 
+/* Whether the module in force may see another value than the stored one. */
+static inline bool upgrade_may_change(const struct vm *vm, struct slice value)
+{
+    return vm->rows_of != NULL && (vm->rows_of->upgrade_base > 0 || vm->rows_of->filling || row_is_marked(value));
+}
+
 /* Pushes a row's value as the module in force sees it: as value_push_row, but for converted rows and those of older
  * versions [-0, +1]. */
 static inline void upgrade_push_value(lua_State *L, struct slice key, struct slice value)
@@ -38,7 +44,7 @@ static inline void upgrade_push_value(lua_State *L, struct slice key, struct sli
     struct vm *vm = vm_of(L);
     if (value.size >= LARGE_ROW_ITEMS)
         upgrade_expect_large(L, value);
-    if (vm->rows_of != NULL && (vm->rows_of->upgrade_base > 0 || vm->rows_of->filling || row_is_marked(value)))
+    if (upgrade_may_change(vm, value))
         upgrade_push_marked(L, vm, key, value);
     else
         value_push_row(L, value);
