@@ -21,6 +21,13 @@ build/.peers-deps: | deps
 build/.redis-deps: | deps
 	$(call need,redis-server:redis-server)
 
+PATHS_NEEDS := redis-server:redis-server redis-cli:redis-tools luajit:luajit node:Node.js npm:Node.js /usr/bin/python3:python3 \
+               $(call debian_python,websockets redis hiredis) /usr/share/lua/5.1/socket.lua:lua-socket \
+               /usr/share/lua/5.1/redis.lua:lua-redis /usr/share/lua/5.1/cjson/util.lua:lua-cjson
+
+build/.paths-deps: | deps
+	$(call need,$(PATHS_NEEDS))
+
 build/.valgrind-deps: | deps
 	$(call need,valgrind:valgrind)
 
@@ -58,6 +65,10 @@ bench-snapshot: $(PROGRAM) $(LOADGEN) build/.redis-deps ## latency during a snap
 
 bench-memory: $(PROGRAM) build/.redis-deps ## memory after rows grow, shrink and are rewritten, beside Redis, and its peak during snapshots (ONLY=pattern)
 	@$(RUN_BENCH) spec/bench/memory.lua
+
+bench-paths: $(PROGRAM) build/.paths-deps ## CPU of ordinary Lua, reads and clients, beside LuaJIT, SQLite and Redis (ONLY=pattern SEED=N)
+	@sh spec/support/npm/install.sh > /dev/null
+	@$(RUN_BENCH) spec/bench/paths/run.lua
 
 # --- tidelock alone ---------------------------------------------------------------------------------------------------
 bench-growth: $(PROGRAM) $(LOADGEN) ## writes as rows, values, nodes and clients grow, and reads at the leader and at a follower
