@@ -55,6 +55,10 @@ it('the JavaScript client refuses values that it could only send as {}', functio
   assert.equal('Blob URLSearchParams Error RegExp WeakMap ', (said:gsub('BAD_ARGS .-of type (%w+) has no JSON form.-\n', '%1 ')))
 end)
 
+it('the JavaScript client writes and refuses the same values with and without its replacer', function()
+  assert.same({ 0, '' }, { P.sh 'node spec/live/clients/values.mjs 2>&1' })
+end)
+
 describe('the Lua client', function()
   local function runs(script)
     p:close()
