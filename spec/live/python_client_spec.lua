@@ -79,7 +79,7 @@ async def misspelt() -> None:
     assert.matches('typed.py:8: error: [^\n]* has no key "bites".*typed.py:10: error: [^\n]* has no key "bits".*Found 2 errors', said)
   end)
 
-  it('tolerates slow answers, also under uvloop', function()
+  it('tolerates slow requests and answers, also under uvloop', function()
     succeeds(python .. root .. '/spec/live/python/slow_network.py')
   end)
 

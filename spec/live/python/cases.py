@@ -9,6 +9,7 @@ import signal
 import socket
 import subprocess
 import sys
+import threading
 import time
 import unittest
 import unittest.mock
@@ -150,6 +151,35 @@ class Blocking(unittest.TestCase):
         child.send_signal(signal.SIGINT)
         self.assertEqual(('on\n', ''), child.communicate(timeout=60))
         self.assertIn(True, self.db.box.ended.live(session))
+
+    def test_an_interrupted_call_is_cancelled(self):
+        cancelled = threading.Event()
+
+        def interrupt(*_):
+            signal.signal(signal.SIGUSR1, signal.SIG_IGN)
+            raise KeyboardInterrupt
+
+        async def hang(*args, **options):
+            try:
+                while True:  # Python misses a signal that comes just before a thread blocks
+                    signal.pthread_kill(threading.main_thread().ident, signal.SIGUSR1)
+                    await asyncio.sleep(0.01)
+            finally:
+                cancelled.set()
+
+        signal.signal(signal.SIGUSR1, interrupt)
+        with unittest.mock.patch.object(self.db._client, 'call', hang):
+            self.assertRaises(KeyboardInterrupt, self.db.box.echo, 1)
+        self.assertTrue(cancelled.wait(60))
+
+    def test_a_cancelled_call_raises_an_ordinary_exception(self):
+        with unittest.mock.patch.object(self.db._client, 'call', side_effect=asyncio.CancelledError):
+            self.assertRaises(concurrent.futures.CancelledError, self.db.box.echo, 1)
+
+    def test_close_returns_after_on_state(self):
+        states = []
+        tidelock.connect(on_state=lambda state: (time.sleep(0.01), states.append(state))).close()
+        self.assertEqual(['closed'], states[-1:])
 
     def test_a_thread_connects_after_the_main_thread_has_ended(self):
         child = program('import os, threading\ndef work():\n threading.main_thread().join()\n'

@@ -49,5 +49,7 @@ def variable(name: str) -> str | None:
 
 def check_options(function: str, **given: object) -> None:
     for option, kinds in OPTIONS[function].items():
+        if given[option] is None and kinds.endswith('|None'):  # most options of most calls
+            continue
         if not any(KINDS[kind][1](given[option]) for kind in kinds.split('|')):
             raise TypeError(f'{function}: {option} must be ' + ' or '.join(KINDS[kind][0] for kind in kinds.split('|')))
