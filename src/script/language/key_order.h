@@ -8,7 +8,7 @@ struct lua_State;
 /* Compares the keys at two places of the stack: less than 0, 0, or more. */
 int order_compare(struct lua_State *L, int a, int b);
 
-/* Replaces the list of `count` keys at `at` with a sorted one [-0, +0]. Charges for long strings. */
+/* Sorts the list of `count` keys at `at`, which must suit stack_elements [-0, +0]. Charges for long strings. */
 void order_keys(struct lua_State *L, int at, int count);
 
 /* Like order_keys, but charges nothing: for keys whose order the caller has already paid for. */

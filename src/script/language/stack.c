@@ -46,6 +46,16 @@ void stack_concat(lua_State *L, int count)
     (lua_concat)(L, count);
 }
 
+uint64_t stack_get_slowly(lua_State *L, uint64_t table, uint64_t key)
+{
+    stack_push_value(L, table);
+    stack_push_value(L, key);
+    lua_rawget(L, -2);
+    const uint64_t value = stack_value(L, -1);
+    lua_pop(L, 2);
+    return value;
+}
+
 void stack_note_write(lua_State *L, struct stack_table *table)
 {
     if ((table->color & STACK_BLACK) == 0)
