@@ -19,6 +19,7 @@ describe('the arm64 build', function()
     { "the examples' workloads, with tasks and flows", 'spec/platform/workloads.lua examples', 5000 },
     { 'random services under runtime 2', 'spec/live/random_services.lua 1 400 2 show', 400 },
     { 'random services under runtime 3', 'spec/live/random_services.lua 1 400 3 show', 400 },
+    { 'pairs and next', 'spec/platform/table_walks.lua 1 200 9', 200 },
   } do
     it('gives the same answers, costs and digests for ' .. case[1], function()
       local here, there = lines_of(P.BIN, case[2]), lines_of(ARM64, case[2])
