@@ -30,7 +30,10 @@ void machine_answer_alone(struct machine_results *results, raft_index index, enu
 {
     if (outcome == VM_PARK) {
         buffer_clear(answer);
-        error_pack(answer, ERROR_SCRIPT_ERROR, "the query needed more memory than a Lua state may have");
+        error_pack(answer, ERROR_SCRIPT_ERROR,
+                   "the query needed more memory than this node allows it. A loop over ctx.state keeps every row "
+                   "that it reads, "
+                   "so use ctx.db for large maps, or raise --lua-bytes-max (tidelock help limits memory)");
     }
     machine_add_result(results, index, outcome == VM_OK, buffer_slice(answer), vm);
     scratch_release(answer);

@@ -206,7 +206,9 @@ void leadership_transfer_effects(struct replica *replica)
 {
     if (replica->core.effects.transfer == RAFT_TRANSFER_FAILED)
         end_all(replica, ERROR_CONFLICT,
-                "node %llu did not take over within an election time-out: the old leader leads on");
+                "node %llu did not take over within an election time-out: the old leader leads on. Try again when "
+                "tidelock status "
+                "shows that the node has caught up");
     if (replica->core.effects.transfer == RAFT_TRANSFER_DECLINED)
         end_all(replica, ERROR_CONFLICT,
                 "node %llu did not take over, because it is full, parked or stopping: the old leader leads on");
