@@ -112,8 +112,13 @@ function makePage(send, said) {
       await send('Input.dispatchKeyEvent', { type, key, code: key, windowsVirtualKeyCode: code, text: key === 'Enter' ? '\r' : undefined })
   }
 
+  async function click(x, y) {
+    for (const type of ['mouseMoved', 'mousePressed', 'mouseReleased'])
+      await send('Input.dispatchMouseEvent', { type, x, y, button: type === 'mouseMoved' ? 'none' : 'left', clickCount: 1 })
+  }
+
   return {
-    send, run, until, go, press,
+    send, run, until, go, press, click,
     resize: (width, height) => send('Emulation.setDeviceMetricsOverride', { width, height, deviceScaleFactor: 1, mobile: false }),
     type: text => send('Input.insertText', { text }),
     shoot: async path => writeFileSync(path, Buffer.from((await send('Page.captureScreenshot')).data, 'base64')),

@@ -15,7 +15,7 @@ const PREFERENCES = {
   'network.dns.disabled': true, // the pages are on 127.0.0.1, and no other service of the browser finds its server
   'ui.prefersReducedMotion': 1, // a recording then jumps from prompt to prompt
 }
-const KEYS = { ArrowRight: '\uE014', Enter: '\uE007' }
+const KEYS = { ArrowLeft: '\uE012', ArrowRight: '\uE014', Enter: '\uE007' }
 
 function addressOf(child) {
   return new Promise((resolve, reject) => {
