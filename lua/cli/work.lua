@@ -98,6 +98,19 @@ local function handler(name, words, on_error)
   end
 end
 
+-- The first signal ends a socket's wait early, which the client would take for a node that does not answer.
+---@param socket table
+---@param ms number
+---@return string? bytes
+---@return string? why
+---@return string? reason
+local function await_through_signal(socket, ms)
+  local deadline, was_interrupted = client.now() + ms, sys.interrupted()
+  local bytes, why, reason = client.await(socket, ms)
+  if why ~= 'timeout' or sys.interrupted() == was_interrupted then return bytes, why, reason end
+  return client.await(socket, deadline - client.now())
+end
+
 -- Ends the command if the program cannot be started, because every task would fail.
 ---@param program string
 ---@param cli table
@@ -129,6 +142,7 @@ function work.run(options, words, cli)
   local concurrency = cli.number(options, 'concurrency', 1, CONCURRENCY_MAX)
   work.check_program(words[1], cli)
   local c = assert(client.new(call.addresses(options)))
+  c.await = await_through_signal
   sys.on_interrupt(true)
   sys.end_with_parent(true) -- the cluster of `dev` or of a script ends with it, so no report could be delivered
   local function on_error(err, task)

@@ -4,7 +4,7 @@ local P = require 'spec.support.processes'
 local SERVICE = [[
 local m = { name = 'm', version = 1, state = { ends = 'map' }, commands = {}, queries = {}, tasks = {} }
 local function done(ctx, input, result, err) ctx.db.ends:put(input.id, { result = result, err = err }) end
-for name in ('plain hang stops kill token cancel blocks'):gmatch '%S+' do m.tasks[name] = { tries = 2, backoff = '1ms', done = done } end
+for name in ('plain hang stops waits kill token cancel blocks'):gmatch '%S+' do m.tasks[name] = { tries = 2, backoff = '1ms', done = done } end
 m.tasks.slow = { tries = 1, timeout = '300ms', done = done }
 m.tasks.steps = { done = done, progress = function(ctx, input, value) ctx.db.ends:put(input.id .. '_progress', { value }) end }
 m.tasks.cancel.lease = '1s'
@@ -147,6 +147,25 @@ describe('tidelock work', function()
     assert.equal('0', await 'stops.status')
     ends_with('first', '{"result":7}')
     assert.truthy(p:says('query m.stops.ready', 0):find '^%d')
+  end)
+
+  it('does not give up a request that a signal interrupts', function()
+    P.sh('mkfifo ' .. p:path 'result')
+    start('waits', 'cat result')
+    order('waits', 'waits')
+    local worker, node = await 'waits.worker', p.pids[1].pid
+    P.sh('kill -STOP ' .. node)
+    finally(function() P.sh('kill -CONT ' .. node) end)
+    p:write('result', '7')
+    local unread = (":%04X [0-9A-F:]* 01 [0-9A-F]*:0*[1-9A-F]"):format(p.ports[1])
+    p:wait('the worker waits for the answer to its report', function()
+      return P.sh(("grep -q '%s' /proc/net/tcp && grep -q '^State:.S' /proc/%d/status"):format(unread, worker)) == 0
+    end)
+    signal('waits', 'TERM')
+    p:wait('the signal arrives', function() return P.sh(("grep -q '^ShdPnd:.0*$' /proc/%d/status"):format(worker)) == 0 end)
+    P.sh('kill -CONT ' .. node)
+    assert.same({ '0', '' }, { await 'waits.status', p:read 'waits.said' })
+    ends_with('waits', '{"result":7}')
   end)
 
   it('ends at once after a second signal', function()
