@@ -30,6 +30,7 @@ const REFUSED = [
   [function () { return arguments }, /type Arguments has no JSON form/],
   [() => ({ get a() { throw new Error('from the getter') } }), /from the getter/],
   [() => cycle, /circular/],
+  [() => Object.assign([], { 2e9: 1 }), /Invalid string length/],
 ]
 
 for (const other of [null, new Date(0)]) { // a date needs the replacer
