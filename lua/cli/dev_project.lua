@@ -150,7 +150,7 @@ end
 ---@param cli table
 ---@return cli.dev_project
 function project.open(options, cli)
-  local nodes, port = cli.number(options, 'nodes', 1, 9), cli.number(options, 'port', 1, 65535 - 8)
+  local nodes, port = cli.number(options, 'nodes', 1, 9), cli.number(options, 'port', 1, 65535 - 9)
   local self = setmetatable({ dir = options.data, state = {} }, project)
   if options.reset and not self.dir then cli.stop(2, '--reset needs --data DIR; without it, dev always starts empty') end
   if self.dir then load(self, cli) end

@@ -62,7 +62,7 @@ end
 --- operator. The credential is in the fragment, which browsers do not send.
 ---@param list cli.dev_user[]
 ---@param files string[][] the name and the bytes of each file of --http-files
----@param address string of a node
+---@param address string of cli/dev_prototype.lua
 ---@return cli.dev_link[]
 function dev_users.links(list, files, address)
   local links = {}

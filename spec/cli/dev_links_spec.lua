@@ -20,7 +20,7 @@ describe("dev's login links", function()
   ---@param options string
   ---@return string output
   local function start(options)
-    p:background(('dev %s %s %s'):format(p:path 'stock.lua', P.dev_port(), options), 'dev', ('TMPDIR=%s '):format(p.dir))
+    p:background(('dev %s %s'):format(p:path 'stock.lua', options), 'dev', ('TMPDIR=%s '):format(p.dir))
     p:wait('dev is ready', function() return p:read 'dev.said':find 'acts as the operator' end)
     return p:read 'dev.said'
   end
@@ -63,10 +63,55 @@ describe("dev's login links", function()
     assert.matches('/files/my%20%231.html#tidelock_dev_login=', shown_links()[1].url, 1, true)
   end)
 
-  it('lead to a node that runs', function()
-    local second = start '':match 'TIDELOCK_TO=[^,]+,([^,]+)'
+  ---@param words string for curl
+  ---@return string
+  local function curl(words) return (select(2, P.sh("curl -si -m 60 --noproxy '*' " .. words))) end
+
+  it('outlive each node, as do the other addresses that dev prints', function()
+    local said = start ''
+    local page, credential = said:match 'as ann: (%S+)#tidelock_dev_login=(%S+)'
+    local links, query = shown_links(), ("-H 'Authorization: Bearer %s' %s/v1/stock/list"):format(credential, page:match 'http://[^/]+')
+    assert.matches(("connect('%s')"):format(said:match 'TIDELOCK_TO=(%S+)'), said, 1, true)
+    for id = 1, 3 do
+      for _, fault in ipairs { { 'kill', 'start' }, { 'pause', 'resume' } } do
+        assert.matches('"ok":true', get('control', ([[-d '{"do":"%s","node":%d}']]):format(fault[1], id)))
+        assert.matches('^HTTP/1.1 200.*<h1>stock', curl(page))
+        assert.matches('^HTTP/1.1 200', curl(said:match 'curl (%S+)'))
+        p:wait('an answer for ann', function() return curl(query):find '^HTTP/1.1 200' end)
+        assert.matches('"ok":true', get('control', ([[-d '{"do":"%s","node":%d}']]):format(fault[2], id)))
+      end
+    end
+    assert.same(links, shown_links())
+  end)
+
+  it("lead to a port that has a node's checks, and no page of the operator's", function()
+    P.sh('mkdir ' .. p:path 'web')
+    p:write('web/index.html', p:read 'stock.html')
+    p:write('web/admin.token', 'tidelock_' .. ('a'):rep(64))
+    local origin = start('--nodes 1 --http-fallback index.html --http-files ' .. p:path 'web'):match 'Your page: (http://[^/]+)'
+    assert.matches("^HTTP/1.1 200.*frame%-ancestors 'self'.*<base href", curl(origin .. '/files/a/b'))
+    assert.matches('^HTTP/1.1 404', curl(origin .. '/files/admin.token'))
+    assert.matches('^HTTP/1.1 421', curl("-H 'Host: site.example' " .. origin .. '/files/'))
+    assert.matches('^HTTP/1.1 431', curl(("-H 'Long: %s' %s/files/"):format(('x'):rep(20000), origin)))
+    assert.matches('^HTTP/1.1 40[13].* a proxy', curl("-H 'X-Forwarded-For: 203.0.113.9' " .. origin .. '/v1/stock/list'))
+    local upgrade = "-H 'Connection: Upgrade' -H 'Upgrade: websocket' -H 'Sec-WebSocket-Version: 13' "
+      .. "-H 'Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==' "
+    assert.matches('^HTTP/1.1 403', curl(upgrade .. "-H 'Origin: http://site.example' " .. origin .. '/v1/socket'))
+    for _, path in ipairs { '/', '/?/files/', '/page/index.html', '/node', '/users.json', '/links.json', '/control' } do
+      -- curl would reuse the connection of the first request.
+      assert.matches('^HTTP/1.1 426.*HTTP/1.1 404.*serves only', curl(("-H 'Accept: text/html' %s/v1/socket '%s%s'"):format(origin, origin, path)))
+    end
+    assert.matches('^HTTP/1.1 403', get('users.json', ("-i -H 'Origin: %s'"):format(origin)))
     get('control', [[-d '{"do":"kill","node":1}']])
-    p:wait('a link to node 2', function() return shown_links()[1].url:find(second, 1, true) end)
+    assert.matches('^HTTP/1.1 503.*no node is running', curl(origin .. '/files/'))
+  end)
+
+  it('lead to another port if the usual one is in use', function()
+    local port = P.dev_port()
+    local usual = port:match '%d+' + 9
+    local said = start(('--nodes 1 %s --show %d'):format(port, usual))
+    assert.matches(('port %d is in use'):format(usual), said)
+    assert.matches('<h1>stock', curl(said:match 'Your page: (%S+)'))
   end)
 
   it('lead to functions that admit users, which new writes only with --web', function()

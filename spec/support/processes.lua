@@ -83,10 +83,10 @@ function P.new(nodes)
   return self
 end
 
--- Returns --port for dev, with three free ports. Another spec could have the default ports.
+-- Returns --port for dev, with free ports for three nodes and the user's page. Another spec could have the default ports.
 function P.dev_port()
   local find = "local sys = require 'tidelock.sys' local port repeat port = sys.free_port() "
-    .. 'until port < 65000 and sys.listen(port + 1) and sys.listen(port + 2) print(port)'
+    .. 'until port < 65000 and sys.listen(port + 1) and sys.listen(port + 2) and sys.listen(port + 9) print(port)'
   return '--port ' .. select(2, sh(('%s run -e "%s"'):format(P.BIN, find))):match '%d+'
 end
 
