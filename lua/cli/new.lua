@@ -140,7 +140,8 @@ local PAGE = [[
   #error { color: #c00 }
 </style>
 <h1>NAME</h1>
-<p id="user"></p>
+<p id="user" role="status"></p>
+<p id="state" role="status"></p>
 <form>
   <label>Name <input name="thing" value="apples" required></label>
   <button value="add">Add</button>
@@ -156,15 +157,23 @@ local PAGE = [[
   const form = document.querySelector('form')
   const showError = error => { document.querySelector('#error').textContent = error?.message ?? '' }
 
-  function showUser(user) {
-    const advice = isLoopback ? ' Under tidelock dev, calls still run, but without ctx.user. To log in, open a link that it has printed.' : ''
-    document.querySelector('#user').textContent = user ? `Logged in as ${user}` : `Not logged in.${advice}`
+  function showUser(user, isRefused) {
+    const advice = isRefused ? 'If tidelock dev was restarted, open the new link that it has printed.'
+      : 'Under tidelock dev, calls still run, but without ctx.user. To log in, open a link that it has printed.'
+    document.querySelector('#user').textContent = user ? `Logged in as ${user}` : `Not logged in.${isLoopback ? ` ${advice}` : ''}`
   }
   showUser()
 
+  function showState(state, error) {
+    document.querySelector('#state').textContent = state === 'connected' ? '' : 'Not connected, so this page may be out of date.'
+    if (error?.code !== 'DENIED') return
+    showUser(undefined, true)
+    document.querySelector('ul').replaceChildren()
+  }
+
   // The client finds the other nodes, and runs each command once, even across a failover. Each tab keeps its own login.
   const token = document.cookie.match(/\btidelock_token=([^;]+)/)?.[1] // the one that you entered on the node's own page, if any
-  const db = connect(undefined, { keepLogin: true, onUser: showUser, ...token && { token } })
+  const db = connect(undefined, { keepLogin: true, onUser: showUser, onState: showState, ...token && { token } })
 
   // `tidelock dev` prints a login link for each of its users. On a public host, such a link could put a visitor into a stranger's account.
   function logInFromLink() {

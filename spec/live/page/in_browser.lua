@@ -51,6 +51,17 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     assert.equal(0, code, said)
   end)
 
+  for _, browser in ipairs { 'Chromium', 'Firefox' } do
+    it("keeps a prototype's user when any node dies, and asks for the new link after a restart, in " .. browser, function()
+      local p = P.new(0)
+      finally(function() p:close() end)
+      p:says('new stock --web --dir ' .. p.dir, 0)
+      local code, said = P.sh(('node spec/live/page/prototype.mjs %s %s %s %s %s 2>&1'):format(browser, P.BIN, p.dir, P.dev_port():match '%d+',
+        os.getenv('SHOTS') or ''))
+      assert.equal(0, code, said)
+    end)
+  end
+
   it('shows the format, the policy, the last snapshot and decisions', function()
     local p = P.new(3)
     p.times = ''
