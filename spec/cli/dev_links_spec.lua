@@ -99,7 +99,8 @@ describe("dev's login links", function()
     assert.matches('^HTTP/1.1 403', curl(upgrade .. "-H 'Origin: http://site.example' " .. origin .. '/v1/socket'))
     for _, path in ipairs { '/', '/?/files/', '/page/index.html', '/node', '/users.json', '/links.json', '/control' } do
       -- curl would reuse the connection of the first request.
-      assert.matches('^HTTP/1.1 426.*HTTP/1.1 404.*serves only', curl(("-H 'Accept: text/html' %s/v1/socket '%s%s'"):format(origin, origin, path)))
+      local answers = curl(("-H 'Accept: text/html' %s/v1/socket '%s%s'"):format(origin, origin, path))
+      assert.matches('^HTTP/1.1 426.*HTTP/1.1 404.*serves only', answers)
     end
     assert.matches('^HTTP/1.1 403', get('users.json', ("-i -H 'Origin: %s'"):format(origin)))
     get('control', [[-d '{"do":"kill","node":1}']])
