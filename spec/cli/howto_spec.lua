@@ -1,4 +1,5 @@
 -- Runs the snippets of lua/help/howto.md. Those marked `sh` need a cluster with the examples, so spec/live/manual_spec.lua runs them.
+-- Needs: node
 local P, users = require 'spec.support.processes', require 'spec.support.users'
 
 local file = assert(io.open 'lua/help/howto.md')
@@ -13,6 +14,11 @@ local CHECKS = {
     for i = 1, 25 do call('post', 'p' .. i) end
     local first = query 'posts'
     assert.same({ 20, 5 }, { #first.rows, #query('posts', first.next).rows })]],
+  ['Show a live feed'] = [[
+    local ids = {}
+    for i = 1, 25 do ids[i] = call('post', 'p' .. i) end
+    assert.same({ ids[6], 0 }, { query 'feed_start', query('feed_start', ids[6]) })
+    assert.same({ 20, 5 }, { #query('feed', ids[6]), #query('feed', 0, ids[6]) })]],
   ['Generate'] = [[assert.is_true(call('post', 'a') < call('post', 'b'))]],
   ['Update a row'] = [[
     call('tag', call('post', 'a'), 'hot')
@@ -226,6 +232,17 @@ describe('the how-tos', function()
     p:says('call --dry_run app.reset', 2)
     p:says('call app.tag ' .. id .. ' hot', 0)
     p:says('query app.search 007', 0, 'hot')
+  end)
+
+  it('have a live feed that loses and repeats no row #node', function()
+    local service, feed = SERVICE, snippets 'js'[1]
+    for _, one in ipairs(snippets 'lua') do
+      if one.heading == feed.heading or one.heading:find '^Generate' or one.heading:find '^Delete or' then service = service .. one.code end
+    end
+    p:start(1, 'n1', ('--cluster %s --machine %s'):format(p.line, p:write('app.lua', service .. 'return app')))
+    p:ready()
+    local status, said = P.sh(('node spec/live/clients/feed.mjs 127.0.0.1:%d %s 2>&1'):format(p.ports[1], p:write('feed.mjs', feed.code)))
+    assert.equal(0, status, said)
   end)
 
   it('have a worker that posts its input to a webhook', function()
