@@ -30,7 +30,8 @@ describe('for the data browser, a node', function()
   teardown(function() p:close() end)
 
   it('names the indexes of a map, and selects rows by them', function()
-    p:says('query tidelock.code shop interface', 0, '"items":{"indexes":["place","tag"],')
+    p:says('query tidelock.code shop interface', 0,
+      '"items":{"index_fields":{"place":["city","floor"],"tag":["tags"]},"indexes":["place","tag"],')
     p:wait('d expires', function() return keys '{"by":"tag"}' == 'aabc' end)
     assert.equal('ab', keys '{"key":"red","by":"tag"}')
     assert.equal('cba', keys '{"by":"tag","prefix":"red","reverse":true}')
