@@ -48,8 +48,12 @@ class Reader {
   /** @type {number[]} */
   postponed = []
 
-  /** @param {any[]} [shared] of a converted row. In a plain one, keys that begin with % mean nothing. */
-  constructor(shared) {
+  /**
+   * @param {string[]} declared
+   * @param {any[]} [shared] of a converted row. In a plain one, keys that begin with % mean nothing.
+   */
+  constructor(declared, shared) {
+    this.lastFirst = declared.toReversed() // so that -1, for other fields, comes after them
     this.shared = shared
   }
 
@@ -71,6 +75,7 @@ class Reader {
     const list = Array.isArray(form) ? form : listOf(this.tag(form, '%list'))
     const entries = form instanceof Map ? [...form] : Object.entries(form === list ? {} : form).sort(([a], [b]) => a < b ? -1 : 1)
     const fields = entries.filter(([key]) => !this.shared || key[0] !== '%')
+    if (depth === 0) fields.sort(([a], [b]) => this.lastFirst.indexOf(b) - this.lastFirst.indexOf(a))
     const parts = list.map(value => this.value(value, depth + 1))
     for (const [key, value] of [...fields, ...listOf(this.tag(form, '%pairs')).map(listOf)]) {
       const name = isString(key) ? fieldName(key) : `[${this.value(key, depth + 1).text}]`
@@ -107,12 +112,13 @@ class Reader {
 /**
  * Returns the value of a row, followed by the shared tables that lie too deep in it.
  * @param {any} value
+ * @param {string[]} [declared] the fields that come first, in their order
  * @returns {Part[]}
  */
-export function partsOf(value) {
+export function partsOf(value, declared = []) {
   const isConverted = Array.isArray(value) && value.length === 3 && value[0] === '\x01v'
-  if (!isConverted) return [new Reader().value(value, 0)]
-  const shared = listOf(value[1]), reader = new Reader(shared)
+  if (!isConverted) return [new Reader(declared).value(value, 0)]
+  const shared = listOf(value[1]), reader = new Reader(declared, shared)
   reader.countUses(value)
   const parts = [reader.value(value[2], 0)]
   for (const id of reader.postponed) parts.push(reader.table(shared[id - 1] ?? {}, 0, `<${reader.marks.get(id)}>`)) // the list grows meanwhile

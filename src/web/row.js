@@ -19,13 +19,15 @@ const $ = id => document.getElementById(`row-${id}`)
 /** @type {{ mount: string, map: string, key: unknown, before?: number } | undefined} `before`: where the next search continues */
 let open
 let tree = makeTree()
+/** @type {string[]} */
+let declared = []
 
 /** @type {(value: unknown) => string} */
-const describeValue = value => value === null ? 'no row' : shorten(textOf(partsOf(value)))
+const describeValue = value => value === null ? 'no row' : shorten(textOf(partsOf(value, declared)))
 
 /** @param {Row | undefined} row */
 function showValue(row) {
-  tree.show(row ? partsOf(row.packed ?? row.value) : [{ text: 'This row no longer exists.' }])
+  tree.show(row ? partsOf(row.packed ?? row.value, declared) : [{ text: 'This row no longer exists.' }])
   setText($('facts'), [row?.expires && `Expires ${new Date(row.expires).toLocaleString()}.`,
     row?.older && 'Stored by an older version; upgrade_row has not converted it.',
     row?.packed && 'Nested too deeply for JSON, and shown as MessagePack.'].filter(Boolean).join(' '))
@@ -83,8 +85,10 @@ async function searchHistory(older) {
 /**
  * @param {import('./rows.js').MapName} name
  * @param {unknown} key
+ * @param {string[]} [order] of the fields in the map's schema
  */
-export function openRow({ mount, map }, key) {
+export function openRow({ mount, map }, key, order = []) {
+  declared = order
   open = { mount, map, key }
   setText($('title'), `${mount}.${map}`)
   setText($('key'), jsonOf(key))

@@ -39,12 +39,12 @@ export const lineOf = value => escapeInvisible(shorten(JSON.stringify(value, rep
 export const highlight = element => element.animate({ backgroundColor: 'var(--marked)', offset: 0 }, { duration: 2000, easing: 'ease-in' })
 
 /**
- * Returns the local date and time for a number that looks like milliseconds or seconds since 1970, or ''.
+ * Returns the local date and time for a number that looks like `ctx.now`, or ''. Seconds get none, because amounts are often that large.
  * @param {string} text
  */
 function dateOf(text) {
-  const time = [Number(text), Number(text) * 1000].find(ms => ms >= TIMES_FROM && ms < TIMES_UNTIL)
-  return time ? new Date(time).toLocaleString() : ''
+  const time = Number(text)
+  return time >= TIMES_FROM && time < TIMES_UNTIL ? new Date(time).toLocaleString() : ''
 }
 
 /**

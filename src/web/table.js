@@ -38,11 +38,10 @@ function cellsOf(row, parts, fields) {
   return cells.set(NOTES, [row.expires && 'expires', row.older && 'older version', row.packed && 'MessagePack'].filter(Boolean).join(', '))
 }
 
-/** @type {(map: MapName, row: Row) => Line} */
-function makeLine(map, row) {
-  const element = make('tr', { click: () => getSelection()?.isCollapsed && openRow(map, row.key) })
+/** @returns {Line} */
+function makeLine() {
   const key = make('th', { scope: 'row' }, make('button', { type: 'button' }, make('code')))
-  return { element, cells: new Map([[KEY, key]]) }
+  return { element: make('tr'), cells: new Map([[KEY, key]]) }
 }
 
 /**
@@ -74,7 +73,8 @@ export function showTable(map, rows, declared, live) {
     make('th', { scope: 'col', class: isNumeric && 'numeric' }, make('code', {}, shorten(name)))))
   lines = new Map(rows.map((row, i) => {
     const id = JSON.stringify([map.mount, map.map, row.by, row.key]), text = textOf(values[i])
-    const line = lines.get(id) ?? makeLine(map, row)
+    const line = lines.get(id) ?? makeLine()
+    line.element.onclick = () => getSelection()?.isCollapsed ? openRow(map, row.key, declared) : undefined
     line.cells = new Map(columns.map(({ name, isNumeric, decimals }) => {
       const cell = line.cells.get(name) ?? make('td', {}, make('code'))
       const literal = texts[i].get(name) ?? ''
