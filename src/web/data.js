@@ -1,6 +1,5 @@
 // The data browser: the maps with their counts, the variables, and one page of rows. Each second it reads them again if the node has
 // applied an entry, so its cost does not depend on the size of a map, and it needs none of the browser's few streams.
-import { reviver } from './client.js'
 import { byMount, db, firstMount, STALE } from './connection.js'
 import { make, setChildren, setText } from './dom.js'
 import { partsOf, textOf } from './parts.js'
@@ -8,11 +7,15 @@ import { openRow, refreshRow } from './row.js'
 import { lineOf, readRows, showText } from './rows.js'
 import { showTable } from './table.js'
 import { askForToken } from './token.js'
+import { isNumber, kindOfTyped, readTyped } from './typed.js'
 
 /** @typedef {import('./rows.js').Row} Row */
 /** @typedef {{ mount: string, map: string, count: number, hash: string }} MapInfo */
+/** @typedef {{ name?: string, type: string, fields?: Field[] }} Field */
 
 const VARIABLES_MAX = 12 // above the table; the map `vars` has all
+/** @type {Record<string, unknown>} */
+const END_OF_KIND = { boolean: -Number.MAX_VALUE, number: '' } // the least key of the next kind
 
 /** @type {(id: string) => any} */
 const $ = id => document.getElementById(`data-${id}`)
@@ -32,32 +35,46 @@ let current
 let indexesOf = '' // the map and code whose indexes are offered
 /** @type {string[]} The fields of that map's schema. */
 let declared = []
+/** @type {{ row?: Field, index_fields?: Record<string, string[]> }} */
+let schema = {}
 let requests = 0 // only the answer to the latest request is shown
 let denied = false
 let pageRows = 10
 
 /**
- * Returns the keys that a typed word may mean, the most likely one first: 42 is a number or a string.
- * @param {string} word
+ * Returns the keys that the word of the search stands for, in their order. Without a declared type, 42 is both a number and a text.
  * @returns {unknown[]}
  */
-function keysOf(word) {
-  try {
-    const key = JSON.parse(word, reviver)
-    if (typeof key === 'string' || Array.isArray(key) || key instanceof Uint8Array) return [key]
-    return Number.isFinite(key) || typeof key === 'boolean' ? [key, word] : [word]
-  } catch {
-    return [word]
-  }
+function typedKeys() {
+  const word = $('word').value, paths = schema.index_fields?.[$('by').value] ?? []
+  const types = paths.map(path => path.split('.').reduce((at, name) => at?.fields?.find(one => one.name === name), schema.row))
+    .map(field => ({ type: field?.type })) // an index has the elements of a list
+  if (word === '') return []
+  const key = readTyped(word, types), kind = kindOfTyped(key)
+  if (kind === 'text' || kind === 'list') return [key]
+  if (kind !== 'boolean' && !isNumber(key)) return [word]
+  return (types[0]?.type ?? 'any') === 'any' ? [key, word] : [key]
 }
 
-/** @param {MapInfo} map */
-async function search(map) {
-  const options = { limit: pageRows, by: $('by').value || undefined, reverse: $('reverse').checked, after: cursors.at(-1) }
-  const [key, other] = $('word').value === '' ? [] : keysOf($('word').value)
-  const match = $('match').value
-  const page = await readRows(map, { ...options, [match]: key })
-  return other === undefined || page.rows.length > 0 || page.after !== undefined ? page : readRows(map, { ...options, [match]: other })
+/**
+ * Reads one page, from the rows of each key in turn. It may have one extra row, because only the node can make a cursor.
+ * @type {(map: MapInfo, keys: unknown[]) => ReturnType<typeof readRows>}
+ */
+async function search(map, keys) {
+  const match = $('match').value, reverse = $('reverse').checked, options = { by: $('by').value || undefined, reverse, after: cursors.at(-1) }
+  const ranges = keys.map(key => ({ [match]: key, before: END_OF_KIND[kindOfTyped(key)] }))
+  const [first, second] = reverse ? ranges.toReversed() : ranges
+  const page = await readRows(map, { ...options, ...first, limit: pageRows })
+  if (!second || page.after !== undefined) return page
+  const more = await readRows(map, { ...options, ...second, limit: Math.max(1, pageRows - page.rows.length) })
+  return { ...more, rows: [...page.rows, ...more.rows] }
+}
+
+/** @param {unknown[]} keys */
+function showReading(keys) {
+  const readings = keys.map(key => `the ${kindOfTyped(key)} ${lineOf(key)}`).join(' and as ')
+  const caveat = $('match').value === 'prefix' && isNumber(keys[0]) ? ' A number matches only itself.' : ''
+  setText($('reading'), readings && `Read as ${readings}.${caveat}`)
 }
 
 /**
@@ -97,6 +114,7 @@ async function offerIndexes(map) {
   /** @type {{ indexes?: string[], order?: string[] }} */
   const { indexes = [], order = [] } = value.maps[map.map] ?? {}
   declared = order
+  schema = value.maps[map.map] ?? {}
   const by = $('by').value
   $('by').replaceChildren($('by').options[0], ...indexes.map(index => make('option', { value: index }, `index ${index}`)))
   $('by').value = indexes.includes(by) ? by : ''
@@ -110,7 +128,10 @@ async function load(live) {
   if (!map || denied) return
   try {
     await offerIndexes(map)
-    const { rows, after, index } = await search(map)
+    if (request !== requests) return
+    const keys = typedKeys()
+    showReading(keys)
+    const { rows, after, index } = await search(map, keys)
     const hasVariables = map.map !== 'vars' && buttons.has(`${map.mount}.vars`)
     const vars = hasVariables ? await readRows({ mount: map.mount, map: 'vars' }, { limit: VARIABLES_MAX }) : { rows: [] }
     if (request !== requests) return

@@ -1,9 +1,8 @@
-// Makes an input for each argument that a command declares, and reads it as JSON. The service converts texts to what it declares.
-import { reviver } from './client.js'
-import { make } from './dom.js'
+// Makes an input for each argument that a command declares, and reads the arguments from them.
+import { make, setText } from './dom.js'
+import { kindOfTyped, readTyped } from './typed.js'
 
 const KINDS = { any: 'text or JSON', json: 'JSON', map: 'JSON', int: 'whole number', number: 'number', ms: 'time, like 5s' }
-const LOOSE = ['any', 'json', 'map']
 
 function boundsOf({ type, least, most }) {
   const unit = type === 'text' ? ' bytes' : type === 'chars' ? ' characters' : type === 'ms' ? ' ms' : ''
@@ -16,23 +15,6 @@ function hintOf(arg) {
   const kind = arg.list ? 'list in JSON' : arg.rest ? 'several, or a list in JSON' : KINDS[arg.type]
   const fields = arg.fields?.map(one => one.optional || one.default !== undefined ? `[${one.name}]` : one.name).join(' ')
   return [fields ? `${kind} with ${fields}` : kind, boundsOf(arg), arg.optional && arg.default === undefined && 'optional'].filter(Boolean).join(', ')
-}
-
-function isJson(text) {
-  try {
-    JSON.parse(text)
-    return true
-  } catch {
-    return false
-  }
-}
-
-// JSON stays as it was typed, so that no digit is lost. All else is a text.
-const looseJson = text => isJson(text) ? text : JSON.stringify(text)
-
-function restJson(text, type) {
-  if (text.trim().startsWith('[') && isJson(text)) return text.trim().slice(1, -1).trim()
-  return text.split(/\s+/).filter(Boolean).map(LOOSE.includes(type) ? looseJson : word => JSON.stringify(word)).join(',')
 }
 
 function inputFor(arg) {
@@ -52,27 +34,34 @@ function keptInputFor(arg, old) {
   return old
 }
 
-// Returns the argument in JSON; '' for no more arguments.
+// Returns a list, because the last argument may stand for any number of values.
 function read(arg, input) {
-  if (arg.type === 'flag') return input.checked ? 'true' : 'null'
-  if (arg.rest) return restJson(input.value, arg.type)
-  if (input.value === '' && (arg.optional || arg.default !== undefined)) return 'null'
-  return arg.list || LOOSE.includes(arg.type) ? looseJson(input.value) : JSON.stringify(input.value)
+  if (arg.type === 'flag') return [input.checked || null]
+  if (!arg.rest) return [input.value === '' && (arg.optional || arg.default !== undefined) ? null : readTyped(input.value, arg)]
+  const list = readTyped(input.value, { ...arg, list: true })
+  return Array.isArray(list) ? list : input.value.split(/\s+/).filter(Boolean).map(word => readTyped(word, arg))
+}
+
+// Where no type decides between 42 and "42", the hint says how the input is read.
+function labelFor(arg, input) {
+  const hint = make('small')
+  input.oninput = () => setText(hint, arg.type !== 'any' || arg.list || input.value.trim() === '' ? hintOf(arg)
+    : `read as ${read(arg, input).map(kindOfTyped).join(', ') || 'nothing'}`)
+  input.oninput()
+  return make('label', {}, make('span', {}, arg.name, ' ', hint), input)
 }
 
 // Makes the fields for a list of declared arguments. Without one, the service takes what is sent.
 export function makeFields(args = [{ name: 'arguments', hint: 'if it takes any', type: 'any', rest: true }], oldInputs = new Map()) {
   const inputs = args.map(arg => keptInputFor(arg, oldInputs.get(arg.name)))
-  const labels = args.map((arg, i) => make('label', {}, make('span', {}, arg.name, ' ', make('small', {}, hintOf(arg))), inputs[i]))
+  const labels = args.map((arg, i) => labelFor(arg, inputs[i]))
   return {
     labels,
     inputs: new Map(args.map((arg, i) => [arg.name, inputs[i]])),
-    // All arguments. Numbers keep their digits, so that the node rejects one that JavaScript would round.
     values() {
-      const values = args.map((arg, i) => read(arg, inputs[i])).filter(text => text !== '')
-      while (values.at(-1) === 'null' && values.length > 0) values.pop()
-      return JSON.parse(`[${values.join(',')}]`, (key, value, parsed) =>
-        typeof value === 'number' && parsed ? JSON.rawJSON(parsed.source) : reviver(key, value))
+      const values = args.flatMap((arg, i) => read(arg, inputs[i]))
+      while (values.at(-1) === null) values.pop()
+      return values
     },
     // Leads to the argument that a refusal names.
     blame(message) {

@@ -94,6 +94,18 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     assert.equal(0, code, said)
   end)
 
+  for _, browser in ipairs { 'Chromium', 'Firefox' } do
+    it('sends and finds random values as they were typed, in ' .. browser, function()
+      local p = P.new(1)
+      finally(function() p:close() end)
+      p:start(1, 'n1', '--machine spec/live/page/typed.lua --cluster ' .. p.line)
+      p:ready()
+      local code, said = P.sh(('node spec/live/page/typed.mjs %s %d %s %s %s 2>&1'):format(browser, p.ports[1], P.BIN,
+        os.getenv('SEED') or #browser, os.getenv('SHOTS') or ''))
+      assert.equal(0, code, said)
+    end)
+  end
+
   it('asks for a token where the node wants one', function()
     local p = P.new(1)
     finally(function() p:close() end)
