@@ -93,7 +93,7 @@ local function serve(sender, cluster, rules)
 end
 
 --- Serves a port for ever, so it must run as a task.
----@param listener userdata
+---@param listener { accept: function } a socket of sys.listen
 ---@param cluster table
 ---@param rules cli.relay_rules
 function dev_relay.run(listener, cluster, rules)
