@@ -1,6 +1,6 @@
 // The application's live queries: identical ones share a stream, and all show one state of the cluster.
 import { TidelockError, backoff, notify } from './common.js'
-import { encode, hasBase64, reviver } from './values.js'
+import { encode, reviver } from './values.js'
 import { Stream } from './stream.js'
 /** @import { Connection } from './connection.js' */
 /** @import { Engine } from './engine.js' */
@@ -99,8 +99,7 @@ export class LiveQueries {
 
   /** @param {string} key */
   open(key) {
-    // Even a patch of text has bytes, where it divides a character.
-    const args = (/** @type {string | undefined} */ id) => `[${key},${encode(id ?? null)},{"patches":${hasBase64()},"steps":true}]`
+    const args = (/** @type {string | undefined} */ id) => `[${key},${encode(id ?? null)},{"patches":true,"steps":true}]`
     const onError = (/** @type {TidelockError} */ error) => {
       this.forget(key, query)
       for (const one of query.subscribers) {
