@@ -17,6 +17,8 @@ const WRITTEN = [
   [() => new Map([[Buffer.of(255), 1]]), '{"$map":[[{"$base64":"/w=="},1]]}'],
   [() => [{ $base64: '/w==' }, { $map: 1 }, { $map: 1, a: 2 }], '[{"$map":[["$base64","/w=="]]},{"$map":[["$map",1]]},{"$map":1,"a":2}]'],
   [() => ({ a: { toJSON: key => [key, Uint8Array.of(255)] } }), '{"a":["a",{"$base64":"/w=="}]}'],
+  [() => ({ a: { toJSON: () => Uint8Array.of(255) } }), '{"a":{"$base64":"/w=="}}'],
+  [() => ({ $base64: '/w==', a: undefined, b() {} }), '{"$map":[["$base64","/w=="]]}'],
   [() => Object.assign([1], { toJSON: () => 2 }), '2'],
   [() => [new Point(), Object(1), JSON.rawJSON('9007199254740993'), new Proxy({ a: [1] }, {})], '[{"x":1},1,9007199254740993,{"a":[1]}]'],
   [() => changing(1, NaN, NaN), '{"a":1}'],
