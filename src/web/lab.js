@@ -11,12 +11,13 @@ import { sayCluster } from './lab_words.js'
 
 const BEAT_MS = 420, FRAME_MS_MAX = 100, EVENTS_A_FRAME = 200
 const UNSAFE_PART = 'tour_3_rule_off'
+const KEPT_PLAY = 'tidelock.lab.play' // in sessionStorage
 
 const byId = id => document.getElementById(id)
 const still = matchMedia('(prefers-reduced-motion: reduce)')
 
 let core, lessons, tour // loaded once
-let play, kind, picture // kind: 'tour', 'lesson' or 'free'
+let play, kind, picture // kind: 'tour', 'recommended', 'lesson' or 'free'
 let chosen = {}, beatTimer
 let clock // while the clocks run: { now: the time that is shown, last: that of the last frame, frame }
 
@@ -208,6 +209,7 @@ function begin(lesson, title, unsafe) {
     { href: `#${part.name}`, title: part.title, 'aria-current': i === partOfTour() && 'step' }, String(i + 1))) : [])
   listSource(kind === 'lesson' ? lesson : { source: [] }, step => step > play?.left || seek(step))
   showPage(kind)
+  scrollTo(0, 0) // where the text is
   show()
 }
 
@@ -235,13 +237,40 @@ async function open() {
   if (name === 'lessons') return showPage('lessons')
   if (name === 'free') return beginFree(words)
   try {
-    const lesson = await (await get(`lessons/${encodeURIComponent(name)}.json`)).json(), part = tour.findIndex(one => one.name === name)
+    const lesson = await (await get(`lessons/${encodeURIComponent(name)}.json`)).json(), listed = lessons.find(one => one.name === name)
     if (location.hash !== address) return
-    kind = part >= 0 ? 'tour' : 'lesson'
-    begin(lesson, part >= 0 ? lesson.title.replace(/\.$/, '') : lesson.name.replaceAll('_', ' '), name === UNSAFE_PART)
+    kind = listed?.tour ? 'tour' : listed?.rank ? 'recommended' : 'lesson'
+    begin(lesson, listed?.label ?? lesson.name.replaceAll('_', ' '), name === UNSAFE_PART)
   } catch (error) {
     if (location.hash === address) showPage('trouble', error.message)
   }
+}
+
+// --- a free play across a reload ---
+
+// A browser may refuse the storage, or have no room. A reload then begins anew.
+function withStorage(use) {
+  try {
+    return use(sessionStorage)
+  } catch {
+    return undefined
+  }
+}
+
+function keepPlay() {
+  withStorage(storage => storage.removeItem(KEPT_PLAY))
+  if (kind !== 'free' || !play) return
+  play.finish()
+  const { moves, at, left, view } = play
+  withStorage(storage => storage.setItem(KEPT_PLAY, JSON.stringify({ address: location.hash, moves, at, left, view })))
+}
+
+function resumePlay() {
+  const { address, moves, at, left, view } = withStorage(storage => JSON.parse(storage.getItem(KEPT_PLAY))) ?? {}
+  if (kind !== 'free' || address !== location.hash) return
+  Object.assign(play, { moves, left })
+  seek(at)
+  if (JSON.stringify(play.view) !== JSON.stringify(view)) open() // the core has changed since, and the moves no longer fit it
 }
 
 async function start() {
@@ -259,6 +288,8 @@ async function start() {
   addEventListener('hashchange', open)
   listLessons(lessons)
   await open()
+  resumePlay()
+  addEventListener('pagehide', keepPlay)
 }
 
 start().catch(error => showPage('trouble', error.message))

@@ -25,7 +25,7 @@ function textOf(play, kind) {
   return step ? paragraphsOf(step.text.replace(BUG_NUMBER, '')) : []
 }
 
-// kind: 'tour', 'lesson' or 'free'
+// kind: 'tour', 'recommended', 'lesson' or 'free'
 export function showText(play, kind) {
   const box = byId('text'), paragraphs = textOf(play, kind), ends = play.left === undefined && play.at === play.moves.length - 1
   const failed = ends && play.lesson.failed, code = kind === 'lesson' && play.left === undefined && play.at > 0 && play.moves[play.at].code
@@ -53,10 +53,10 @@ export function markSource(play) {
   list.scrollTop = lines[first - 1].offsetTop - list.clientHeight / 3
 }
 
-// The tour shows the cores' lines alone. Lines since the user's last move are dark, earlier ones pale.
+// The tour and the recommended lessons show the cores' lines alone. Lines since the user's last move are dark, earlier ones pale.
 export function showStory(play, kind) {
   const list = byId('story'), since = play.moves.findLastIndex((move, i) => i <= play.at && !move.byClock)
-  const lines = play.story.filter(line => line.node || kind !== 'tour' || line.move > play.left).slice(-STORY_SHOWN)
+  const lines = play.story.filter(line => line.node || kind === 'lesson' || line.move > play.left).slice(-STORY_SHOWN)
   if (list.lastLine === lines.at(-1) && list.since === since) return
   Object.assign(list, { lastLine: lines.at(-1), since })
   list.replaceChildren(...lines.map(({ node, text, move }) => make('li', { class: move < since && 'earlier' },
@@ -64,12 +64,14 @@ export function showStory(play, kind) {
   list.scrollTop = list.scrollHeight
 }
 
-// Lists the lessons that have all the words of the search.
+const itemOf = one => make('li', {}, make('a', { href: `#${one.name}` }, one.own ? one.title : one.label),
+  make('span', {}, one.own ? 'Your file.' : one.title.replace(BUG_NUMBER, '')))
+
+// Lists the recommended lessons, and those that have all the words of the search.
 export function listLessons(lessons) {
   const words = byId('search').value.toLowerCase().split(/\s+/), all = lessons.filter(one => !one.tour)
-  const found = all.filter(one => words.every(word => `${one.name.replaceAll('_', ' ')} ${one.name} ${one.title}`.toLowerCase().includes(word)))
+  const found = all.filter(one => words.every(word => `${one.label ?? ''} ${one.name} ${one.title}`.toLowerCase().includes(word)))
   setText(byId('found'), `${found.length} of ${all.length} lessons`)
-  byId('list').replaceChildren(...found.map(one => make('li', {},
-    make('a', { href: `#${one.name}` }, one.own ? one.title : one.name.replaceAll('_', ' ')),
-    make('span', {}, one.own ? 'Your file.' : one.title.replace(BUG_NUMBER, '')))))
+  byId('recommended').replaceChildren(...all.filter(one => one.rank).sort((a, b) => a.rank - b.rank).map(itemOf))
+  byId('list').replaceChildren(...found.map(itemOf))
 }

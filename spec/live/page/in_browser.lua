@@ -308,6 +308,17 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     assert.equal(0, code, said)
   end)
 
+  for _, browser in ipairs { 'chromium', 'firefox' } do
+    it("explains each step of the lab's first lessons in full view, and keeps a free play, in " .. browser, function()
+      local p = P.new(1)
+      finally(function() p:close() end)
+      p:background('lab --port ' .. p.ports[1], 'lab')
+      p:wait('the address of the lab', function() return p:read 'lab.said':find 'http://' end)
+      local code, said = P.sh(('node spec/live/page/lessons.mjs %s http://127.0.0.1:%d/page/lab.html 2>&1'):format(browser, p.ports[1]))
+      assert.equal(0, code, said)
+    end)
+  end
+
   it('presents a demo, breaks the cluster of dev by mouse, and plays a saved script and reports', function()
     local p = P.new(1)
     finally(function() p:close() end)

@@ -168,13 +168,13 @@ await step('13 finds lessons', async () => {
 })
 
 await step('14 plays a lesson', async () => {
-  await click('#list a[href="#figure_7"]')
-  await titled('figure 7')
+  await click('#list a[href="#026_figure_8"]')
+  await titled('figure 8')
   await click('a[href="#lessons"]') // and once more, with a click while it loads
   await until(`${find('#search')}.offsetParent !== null`)
   await run(`new Promise(resolve => {
     addEventListener('hashchange', () => resolve(${find('#node-1')}.dispatchEvent(new Event('click'))), { once: true })
-    location.hash = 'figure_7'
+    location.hash = '026_figure_8'
   })`)
   await until(`${find('#next')}.offsetParent !== null`)
   assert.equal(await count('#source .now') > 0, true)
@@ -198,7 +198,7 @@ await step('16 shows every lesson to its end', async () => {
     assert.equal(await text('#broken'), '', name)
   }
   await run('location.hash = "046_flood"')
-  await titled('046 flood')
+  await titled('flood')
   await next(6)
 })
 
