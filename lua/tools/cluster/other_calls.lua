@@ -7,6 +7,7 @@ local other_calls = {}
 
 local POLL_MS, TIMEOUT_MS = 200, 1000
 local UNKNOWN = 'other' -- the counter for names that a node does not know; while it starts, that may be any name
+local POLLED = { list = true, groups = true, show = true, history = true } -- of MOUNT.tasks, by a node's page (src/web/tasks.js)
 
 ---@param metrics string in the text format of Prometheus
 ---@return table<string, table<string, number>> counters by the name of a call: ok, refused, unknown and seconds
@@ -74,7 +75,7 @@ local function watch_node(cluster, node, is_own)
     if metrics and pid == node.pid then
       if pid ~= known_pid then known, known_pid = {}, pid end -- a new process counts from 0
       for name, now in pairs(counters_of(metrics)) do
-        local is_listed = name == 'tidelock.batch' or not name:find '^tidelock%.'
+        local is_listed = name == 'tidelock.batch' or not (name:find '^tidelock%.' or POLLED[name:match '%.tasks%.(%a+)$'])
         if is_listed and not is_own(name, known_at) then record(cluster, node, client, name, known[name] or {}, now) end
         known[name] = now
       end
