@@ -136,8 +136,10 @@ local PAGE = [[
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <title>NAME</title>
 <style>
-  body { font: 1rem/1.6 system-ui, sans-serif; max-width: 30rem; margin: 2rem auto; padding: 0 1rem; color-scheme: light dark }
-  #error { color: #c00 }
+  html { color-scheme: light dark }
+  body { font: 1rem/1.6 system-ui, sans-serif; max-width: 30rem; margin: 2rem auto; padding: 0 1rem }
+  #error { color: light-dark(#c00, #f99) }
+  #state:not(:empty) ~ ul { opacity: .5 }
 </style>
 <h1>NAME</h1>
 <p id="user" role="status"></p>
@@ -148,6 +150,7 @@ local PAGE = [[
   <button value="take">Take</button>
 </form>
 <p id="error" role="alert"></p>
+<p id="waiting" role="status"></p>
 <ul></ul>
 
 <script type="module">
@@ -190,11 +193,19 @@ local PAGE = [[
   db.live('NAME.list', [], rows => {
     const items = rows.map(row => Object.assign(document.createElement('li'), { textContent: `${row.name}: ${row.count}` }))
     document.querySelector('ul').replaceChildren(...items)
-  }, showError)
+  }, error => {
+    document.querySelector('ul').replaceChildren()
+    showError(error)
+  })
 
-  form.onsubmit = event => {
+  let waiting = 0
+  form.onsubmit = async event => {
     event.preventDefault()
-    db.call(`NAME.${event.submitter.value}`, [form.elements.thing.value]).then(() => showError(), showError)
+    showError()
+    waiting++
+    document.querySelector('#waiting').textContent = 'Waiting for the answer …'
+    await db.call(`NAME.${event.submitter.value}`, [form.elements.thing.value]).catch(showError)
+    if (--waiting === 0) document.querySelector('#waiting').textContent = ''
   }
 </script>
 
