@@ -76,6 +76,7 @@ export async function offerIdentities(cluster) {
   if (!answer?.ok) return
   /** @type {Identity[]} */
   const identities = [operator, guest, ...await answer.json()]
+  if (!chooser.hidden) return // a later round of main.js was faster
   identities.forEach(addButton)
   chooser.append('Act as', ...buttons.values(), note)
   chooser.hidden = false

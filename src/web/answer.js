@@ -23,10 +23,16 @@ export function textOf(value) {
 // The keyboard can reach a long text, in order to scroll it.
 const makeBlock = text => make('pre', { tabindex: 0 }, text)
 
-// note: when and where the value is from.
-export function showValue(output, value, note) {
+// An earlier answer must not pass for that of the new call.
+export function showWaiting(output) {
+  output.className = 'waiting'
+  output.replaceChildren(make('small', {}, 'Waiting for the answer …'))
+}
+
+// note: texts and elements that say when and where the value is from.
+export function showValue(output, value, ...note) {
   output.className = 'good'
-  output.replaceChildren(make('small', {}, `✓ ${note}`), makeBlock(textOf(value)))
+  output.replaceChildren(make('small', {}, ...note), makeBlock(textOf(value)))
 }
 
 export function showRefusal(output, { code, message, data, definite }, note) {

@@ -142,6 +142,7 @@ export function showCluster(status, members) {
 export function showSilence(refusal) {
   document.body.classList.add('silent')
   document.title = '✕ tidelock'
-  showHeadline(['bad', last ? `Node ${last.id} does not answer. Below is what it said last; the other nodes have pages, too.`
+  if (refusal?.code === 'DENIED') showHeadline(['bad', `The node denies access.${last ? ' Below is what it said last.' : ''}`])
+  else showHeadline(['bad', last ? `Node ${last.id} does not answer. Below is what it said last; the other nodes have pages, too.`
     : `The node cannot report its status: it may be down, or the cluster may have no leader. ${ADVICE} (${refusal.message})`])
 }

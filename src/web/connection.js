@@ -1,9 +1,13 @@
 // The page's client. It stays with the node, or the proxy, that served the page. In the frame of dev's page, it follows the chosen node.
+// This file also knows whether the page is live, that is, whether what it shows is current.
 import { connect } from './client.js'
 import { storedToken } from './token.js'
 
+const NOT_ANSWERED = 'waiting for the node'
+
 /** @type {Set<() => void>} */
 const listeners = new Set()
+let doubt = ''
 
 /** @type {Map<string, import('./client.js').Client>} A client stays open, so that its streams and its session continue. */
 const clients = new Map()
@@ -17,7 +21,7 @@ export function clientWith(token) {
     ?? new URL('.', location.href).href
   const key = `${address} ${token}`
   if (!clients.has(key))
-    clients.set(key, connect(address, { ...token && { token }, discover: false, onState: () => listeners.forEach(listener => listener()) }))
+    clients.set(key, connect(address, { ...token && { token }, discover: false, onState: stateChanged }))
   return /** @type {import('./client.js').Client} */ (clients.get(key))
 }
 
@@ -28,11 +32,51 @@ export const firstMount = frameElement?.getAttribute('data-mount')
 export const byMount = (a, b) => Number(b === firstMount) - Number(a === firstMount) || a.localeCompare(b)
 
 export let db = clientWith(storedToken())
+let knownState = db.state
 
 // The window gets the event `clientchange` when another node or another caller (act_as.js) is chosen.
 function followNode() {
+  const previous = db
   db = clientWith(storedToken())
   dispatchEvent(new Event('clientchange'))
+  if (db !== previous) connectionChanged(NOT_ANSWERED)
+}
+
+/**
+ * The window gets the event `connectionchange` when `db` has connected, has lost its connection, or is another client.
+ * @param {string} reason for doubt
+ */
+function connectionChanged(reason) {
+  knownState = db.state
+  setDoubt(reason)
+  dispatchEvent(new Event('connectionchange'))
+}
+
+function stateChanged() {
+  if (db.state === knownState) listeners.forEach(listener => listener())
+  else connectionChanged(db.state === 'connected' ? doubt : NOT_ANSWERED)
+}
+
+/**
+ * Marks all data on the page as old, until main.js has read it again.
+ * @param {string} reason '' if the page is live
+ */
+export function setDoubt(reason) {
+  doubt = reason
+  document.body.classList.toggle('stale', reason !== '')
+  listeners.forEach(listener => listener())
+}
+
+/**
+ * Tells `show` why the page is not live, or '', now and whenever that may have changed.
+ * @param {(doubt: string) => void} show
+ * @returns {() => void} stops that
+ */
+export function followDoubt(show) {
+  const listener = () => show(doubt)
+  listeners.add(listener)
+  listener()
+  return () => listeners.delete(listener)
 }
 
 if (frameElement) new MutationObserver(followNode).observe(frameElement, { attributeFilter: ['data-node'] })
@@ -45,16 +89,19 @@ export const STALE = { read: 'stale', timeout: 3000 }
  * @param {HTMLElement} button
  * @param {() => void} stop ends the stream
  * @param {import('./client.js').Client} client the one that has the stream
+ * @param {HTMLElement} [label] says whether the stream's last result is current
  * @returns {() => void} ends the stream and resets the button
  */
-export function showFollowed(button, stop, client = db) {
-  const show = () => { button.textContent = client.state === 'connected' ? 'Stop' : 'Stop (no connection)' }
+export function showFollowed(button, stop, client = db, label = undefined) {
+  const forget = followDoubt(() => {
+    button.textContent = client.state === 'connected' ? 'Stop' : 'Stop (no connection)'
+    if (label) label.textContent = client.state === 'connected' && !doubt ? '✓ live' : 'not live'
+  })
   button.setAttribute('aria-pressed', 'true')
-  listeners.add(show)
-  show()
   return () => {
     stop()
-    listeners.delete(show)
+    forget()
+    if (label) label.textContent = 'no longer followed'
     button.setAttribute('aria-pressed', 'false')
     button.textContent = 'Follow'
   }

@@ -1,6 +1,6 @@
 // The data browser: the maps with their counts, the variables, and one page of rows. Each second it reads them again if the node has
 // applied an entry, so its cost does not depend on the size of a map, and it needs none of the browser's few streams.
-import { byMount, db, firstMount, STALE } from './connection.js'
+import { byMount, db, firstMount, followDoubt, STALE } from './connection.js'
 import { make, setChildren, setText } from './dom.js'
 import { partsOf, textOf } from './parts.js'
 import { openRow, refreshRow } from './row.js'
@@ -40,6 +40,7 @@ let schema = {}
 let requests = 0 // only the answer to the latest request is shown
 let denied = false
 let pageRows = 10
+const liveLabel = make('span')
 
 /**
  * Returns the keys that the word of the search stands for, in their order. Without a declared type, 42 is both a number and a text.
@@ -94,11 +95,11 @@ function showVariables({ mount }, { rows, after }) {
 
 /**
  * @param {string} empty what to show in place of the rows
- * @param {string} note
+ * @param {...(string | HTMLElement)} note
  */
-function showNotes(empty, note) {
+function showNotes(empty, ...note) {
   setText($('empty'), empty)
-  setText($('note'), note)
+  $('note').replaceChildren(...note)
   const focused = document.activeElement
   $('first').disabled = $('previous').disabled = cursors.length === 0
   $('next').disabled = next === undefined
@@ -139,14 +140,14 @@ async function load(live) {
     const empty = after !== undefined ? 'The rows of this page have expired.' : map.count === 0 ? 'This map is empty.' : 'No rows match.'
     showVariables(map, vars)
     showTable(map, rows, declared, live)
-    showNotes(rows.length > 0 ? '' : empty, `Page ${cursors.length + 1} · live, at entry ${index.toLocaleString('en')}`)
+    showNotes(rows.length > 0 ? '' : empty, `Page ${cursors.length + 1} · `, liveLabel, `, at entry ${index.toLocaleString('en')}`)
   } catch (/** @type {any} */ refusal) {
     if (request !== requests) return
     denied = refusal.code === 'DENIED'
     $('denied').hidden = !denied
     $('browser').hidden = denied
-    if (!refusal.definite) current = undefined
-    if (live && !refusal.definite) return showDataSilence()
+    if (refusal.code !== 'BAD_ARGS') current = undefined
+    if (live && db.state !== 'connected') return // the rows stay, marked as old
     next = undefined
     showTable(map, [], declared, false)
     showNotes(refusal.code === 'BAD_ARGS' ? 'A key is a string, a number, a boolean, or a JSON list of up to 16 of these.'
@@ -197,22 +198,15 @@ function showMaps(maps) {
   return load(true)
 }
 
-/** Marks the rows as outdated while the node does not answer. */
-export function showDataSilence() {
-  current = undefined
-  setText($('note'), `Page ${cursors.length + 1} · not live: the node does not answer`)
-}
-
 /**
  * Call it once a second.
  * @param {{ id: number, applied: number }} status
  */
 export async function showData({ id, applied }) {
   if (current === `${id} ${applied}`) return
+  /** @type {{ mount: string, hash: string, rows?: Record<string, number> }[]} */
+  const code = await db.call('tidelock.code', [], STALE)
   current = `${id} ${applied}`
-  /** @type {{ mount: string, hash: string, rows?: Record<string, number> }[] | undefined} */
-  const code = await db.call('tidelock.code', [], STALE).catch(showDataSilence)
-  if (!code) return
   await showMaps(code.flatMap(({ mount, hash, rows }) => Object.entries(rows ?? {}).map(([map, count]) => ({ mount, map, count, hash })))
     .sort((a, b) => byMount(a.mount, b.mount)))
   await refreshRow()
@@ -225,6 +219,7 @@ export function setPageRows(count) {
   load(false)
 }
 
+followDoubt(doubt => setText(liveLabel, doubt ? `not live: ${doubt}` : 'live'))
 $('search').addEventListener('input', () => turnTo([]))
 $('search').addEventListener('submit', (/** @type {Event} */ event) => event.preventDefault())
 $('first').addEventListener('click', () => turnTo([]))

@@ -64,6 +64,7 @@ async function poll() {
   setText(questionText, open?.text ?? '')
   const refused = performance.now() < refusal.until ? refusal.text : ''
   setText(notice, project ? refused : 'No connection to tidelock dev. Trying again …')
+  document.body.classList.toggle('stale', !project)
   setTimeout(poll, POLL_MS)
 }
 

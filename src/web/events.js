@@ -11,8 +11,10 @@ const button = make('button', { 'aria-pressed': 'false', disabled: true }, 'Foll
 const said = make('output')
 const list = make('ol', { 'aria-label': 'Events, the newest first' })
 let stop
+let position // from which another node can continue
 
 function show({ id, topic, key, data }) {
+  position = id
   const entry = id.split('.')[0]
   list.prepend(make('li', {}, make('small', {}, entry), ' ', make('b', {}, topic), ' ', make('span', {}, layOut(key)), ' ',
     make('code', {}, layOut(data))))
@@ -24,9 +26,11 @@ function end() {
   stop = undefined
 }
 
-function begin() {
+function begin(from) {
+  position = from
   said.replaceChildren()
   stop = showFollowed(button, db.watch(topic.value ? `${mount.value}.${topic.value}` : mount.value, show, {
+    from, onStart: id => { position = id },
     onError: refusal => { end(); showRefusal(said, refusal, 'not followed') },
   }))
 }
@@ -37,14 +41,15 @@ function toggle(event) {
   else begin()
 }
 
-function changed() {
+function restart(from) {
   if (!stop) return
   end()
-  begin()
+  begin(from)
 }
 
 export function startEvents(section) {
-  section.append(make('form', { submit: toggle, change: changed }, make('div', { class: 'bar' },
+  addEventListener('clientchange', () => restart(position))
+  section.append(make('form', { submit: toggle, change: () => restart() }, make('div', { class: 'bar' },
     make('label', {}, make('span', {}, 'service'), mount),
     make('label', {}, make('span', {}, 'topic ', make('small', {}, 'optional')), topic), button), said), list)
 }

@@ -1,6 +1,6 @@
 // A form for one command or query, with its answer below it.
 import { actingClient, actingHint, actingNote } from './act_as.js'
-import { showRefusal, showValue } from './answer.js'
+import { showRefusal, showValue, showWaiting } from './answer.js'
 import { showFollowed } from './connection.js'
 import { make } from './dom.js'
 import { makeFields } from './fields.js'
@@ -16,6 +16,16 @@ export function makeForm(mount, name, offer, reads, oldInputs) {
   const live = reads ? make('button', { type: 'button', 'aria-pressed': 'false', click: toggle }, 'Follow') : undefined
   let stop // ends the live query, if there is one
   let denied = false // the live query has ended because of its caller, so it begins again for the next one
+  let asked // the input that the answer belongs to
+
+  const inputText = () => JSON.stringify([typed, ...fields.inputs.values()].map(input => [input?.value, input?.checked]))
+  const markEarlier = () => answer.toggleAttribute('data-earlier', asked !== inputText())
+
+  function awaitAnswer() {
+    asked = inputText()
+    markEarlier()
+    showWaiting(answer)
+  }
 
   function refused(refusal, note) {
     showRefusal(answer, refusal, note)
@@ -29,10 +39,11 @@ export function makeForm(mount, name, offer, reads, oldInputs) {
     const began = performance.now()
     const caller = actingNote()
     run.disabled = true
+    awaitAnswer()
     try {
       const { value, index } = await actingClient().request(`${mount}.${typed?.value ?? name}`, fields.values())
       fields.blame('')
-      showValue(answer, value, `${Math.round(performance.now() - began)} ms, entry ${index}${caller}`)
+      showValue(answer, value, `✓ ${Math.round(performance.now() - began)} ms, entry ${index}${caller}`)
     } catch (refusal) {
       refused(refusal)
       answer.querySelector('small').append(caller)
@@ -47,22 +58,24 @@ export function makeForm(mount, name, offer, reads, oldInputs) {
   }
 
   function begin() {
-    const client = actingClient(), caller = actingNote()
+    const client = actingClient(), caller = actingNote(), args = fields.values(), label = make('span')
     let changes = 0
-    const note = () => `${changes++ === 0 ? 'live' : `live, ${changes} answers`}, ${new Date().toLocaleTimeString()}${caller}`
-    const show = value => showValue(answer, value, note())
+    const note = () => `${changes++ === 0 ? '' : `${changes} answers, `}${new Date().toLocaleTimeString()}${caller}`
+    const show = value => showValue(answer, value, label, `, ${note()}`)
     end()
-    stop = showFollowed(live, client.live(`${mount}.${name}`, fields.values(), show, refusal => {
+    awaitAnswer()
+    stop = showFollowed(live, client.live(`${mount}.${name}`, args, show, refusal => {
       if (!refusal.ended) return showRefusal(answer, refusal, note())
       end()
       denied = refusal.code === 'DENIED'
       refused(refusal, `not followed${caller}`)
-    }), client)
+    }), client, label)
   }
 
   function toggle() {
-    if (stop) end()
-    else begin()
+    if (!stop) return begin()
+    end()
+    if (answer.className === 'waiting' && !run.disabled) answer.replaceChildren()
   }
 
   // Other arguments, another caller or another node make another query.
@@ -76,7 +89,7 @@ export function makeForm(mount, name, offer, reads, oldInputs) {
   }
 
   addEventListener('clientchange', changed)
-  const element = make('form', { class: 'offer', 'aria-label': `${mount}.${name}`, submit, change: changed },
+  const element = make('form', { class: 'offer', 'aria-label': `${mount}.${name}`, submit, change: changed, input: markEarlier },
     make('p', {}, make('b', {}, name), ' ', make('i', {}, reads ? 'query' : 'command'), ' ', offer.help ?? '', ' ', usage),
     make('div', { class: 'fields' }, typed && make('label', {}, make('span', {}, 'name'), typed), ...fields.labels,
       make('div', { class: 'actions' }, run, live)),

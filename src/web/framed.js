@@ -1,15 +1,17 @@
 // Arranges a node's page as dev's workbench (framed.css): one panel with a tab for each kind of data, the calls, and the log.
+import { followDoubt } from './connection.js'
 import { setPageRows } from './data.js'
 import { log } from './dev_log.js'
-import { make } from './dom.js'
+import { make, setText } from './dom.js'
 
 const ROWS_MIN = 5, ROWS_MAX = 100 // of a page
 const TITLES = { 'data-section': 'Data', 'timers-section': 'Timers', 'tasks-section': 'Tasks', trouble: 'Requests', events: 'Events' }
 
 const $ = (/** @type {string} */ id) => /** @type {HTMLElement} */ (document.getElementById(id))
 const tabs = Object.entries(TITLES).map(([id, title]) => ({ section: $(id), link: make('a', { href: `#${id}`, click: choose }, title) }))
+const stale = make('p', { id: 'stale', role: 'status' }) // a node's own page has a headline for this
 const panel = make('div', { id: 'panel' },
-  make('nav', { class: 'tabs', 'aria-label': 'Panels' }, ...tabs.map(tab => tab.link)), ...tabs.map(tab => tab.section))
+  make('nav', { class: 'tabs', 'aria-label': 'Panels' }, ...tabs.map(tab => tab.link), stale), ...tabs.map(tab => tab.section))
 let chosen = tabs[0]
 
 // A section hides itself if the services have no use for it, and then it has no tab either.
@@ -44,4 +46,5 @@ function fitRows() {
 $('content').replaceChildren($('deploy-error'), panel, $('problems'), $('services'), log)
 for (const { section } of tabs) new MutationObserver(showTabs).observe(section, { attributeFilter: ['hidden'] })
 for (const element of [$('data-table'), log]) new ResizeObserver(fitRows).observe(element)
+followDoubt(doubt => setText(stale, doubt && `Not live: ${doubt}`))
 showTabs()

@@ -104,6 +104,21 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
         os.getenv('SEED') or #browser, os.getenv('SHOTS') or ''))
       assert.equal(0, code, said)
     end)
+
+    it('shows nothing as current that is not, in ' .. browser, function()
+      local p = P.new(1)
+      finally(function() p:close() end)
+      p:says('new stock --web --dir ' .. p.dir, 0)
+      p:start(1, 'n1', '--machine examples/kv.lua --machine spec/live/page/tasks.lua --cluster ' .. p.line)
+      p:background(('dev %s spec/live/page/tasks.lua'):format(p:path 'stock.lua'), 'dev', ('TMPDIR=%s '):format(p.dir))
+      p:ready()
+      p:wait('dev is ready', function() return p:read 'dev.said':find 'In a browser' and p:read 'dev.said':find 'Your page: %S+\n' end)
+      local code, said = P.sh(('node spec/live/page/current.mjs %s %s %s %s %d %d %s 2>&1'):format(browser, P.BIN,
+        p:read 'dev.said':match 'In a browser, (%S+)', p:read 'dev.said':match 'Your page: (%S+)', p.ports[1], p.pids[1].pid,
+        os.getenv('SHOTS') or ''))
+      if code == 0 then p.pids[1] = nil end -- it was killed
+      assert.equal(0, code, said)
+    end)
   end
 
   it('asks for a token where the node wants one', function()
