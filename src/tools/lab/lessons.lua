@@ -22,7 +22,7 @@ for i = 2, #arg do
   local lesson, title = record.lesson(arg[i], { by_paragraphs = tour or rank })
   if lesson then
     write('lessons/' .. name .. '.json', lesson)
-    list[#list + 1] = { name = name, title = title, tour = tour, rank = rank or nil, label = tour and title:gsub('%.$', '') or label }
+    list[#list + 1] = { name = name, title = title, tour = tour, rank = rank or nil, label = tour and assert(title):gsub('%.$', '') or label }
   end
 end
 write('lessons.json', json.encode(list))
