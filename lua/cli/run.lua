@@ -15,7 +15,7 @@ local run = {
     that tidelock help scripts lists. It has nothing else, because a seed must fix all that it does. If a script that was started without --mode
     calls cluster{ mode = 'sim' }, it starts again from its beginning, on virtual time.]] },
   options = {
-    { '--mode live|sim', 'whether cluster{...} starts real processes or simulates them, whatever the script says' },
+    { '--mode live|sim', 'whether cluster{...} starts real processes or simulates them, whatever the script says; it may follow FILE' },
     { '--seed N', 'the seed of the simulation; in mode live, of math.random' },
     { '--nodes N', 'how many nodes cluster{...} opens' },
     { '--show[=PORT]', [[serve a page that follows the script, on 127.0.0.1 (7400, or any free port). The script begins when a browser connects
@@ -25,25 +25,35 @@ local run = {
 
 local kinds = require 'cli.declaration'.index(run.options)
 
--- Removes --show[=PORT] from a script's arguments, up to `--`. Returns its port, or '' if it has none; nil: it is not there.
-local function take_show(script)
-  if script.source:find '[\'"]%-%-show[\'"=]' then return nil end -- the script has such an option itself
+-- Returns the place of an option among a script's arguments, up to `--`, and the text after its `=`.
+---@param script table
+---@param name string
+---@return integer?, string?
+local function find_late(script, name)
+  if script.source:find('[\'"]%-%-' .. name .. '[\'"=]') then return nil end -- the script has such an option itself
   for i, word in ipairs(script.args) do
     if word == '--' then break end
-    if word == '--show' or word:find '^%-%-show=' then return table.remove(script.args, i):sub(#'--show=' + 1) end
+    if word:match '^[^=]*' == '--' .. name then return i, word:match '=(.*)' end
   end
 end
 
----@param script table
----@param cli table
-local function warn_of_late_mode(script, cli)
-  if script.source:find '[\'"]%-%-mode[\'"=]' then return end -- the script has such an option itself
-  for _, word in ipairs(script.args) do
-    if word == '--' then return end
-    if word:match '^[^=]*' == '--mode' then
-      return cli.say('warning: this --mode is only an argument of the script; to choose the mode, put it before the file')
-    end
+-- Removes --show[=PORT] from a script's arguments. Returns its port, or '' if it has none; nil: it is not there.
+local function take_show(script)
+  local place, port = find_late(script, 'show')
+  return place and table.remove(script.args, place) and (port or '')
+end
+
+-- Removes --mode live|sim from a script's arguments, and returns the mode.
+local function take_mode(script, cli)
+  local place, joined = find_late(script, 'mode')
+  if not place then return nil end
+  local mode = joined or script.args[place + 1]
+  if mode ~= 'live' and mode ~= 'sim' then
+    cli.say('warning: this --mode is only an argument of the script, because the modes are live and sim')
+    return nil
   end
+  for _ = 1, joined and 1 or 2 do table.remove(script.args, place) end
+  return mode
 end
 
 -- Reads tidelock's options, which come before the script.
@@ -176,8 +186,7 @@ function run.run(words, cli)
   local mode, seed, nodes, shown = read_options(words, cli)
   if words[1] == '--help' or words[1] == '-h' then return cli.print_help(run) end
   local script = read_script(words, cli)
-  if not mode then warn_of_late_mode(script, cli) end
-  shown = shown or take_show(script)
+  mode, shown = mode or take_mode(script, cli), shown or take_show(script)
   script.seed, script.nodes, script.watchers = seed, nodes, audience.new()
   script.audience = (shown or sys.isatty(0) and sys.isatty(1)) and script.watchers.link or nil
   if shown then
