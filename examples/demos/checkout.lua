@@ -55,4 +55,5 @@ c:wait_equal()
 for id = 1, ORDERS do assert(#assert(bank:query('bank.keys', 'o' .. id)) == 1, 'a card was charged twice') end
 local totals = assert(bank:query('bank.totals'))
 assert(totals.requests >= 2 * ORDERS, 'the payments were not repeated')
-c:note('Verdict: %d orders shipped; the bank got %d requests, and charged each card once', ORDERS, totals.requests)
+c:step(('Verdict: %d orders shipped; the bank got %d requests, and charged each card once'):format(ORDERS, totals.requests),
+  nil, { focus = 'nodes logs' })

@@ -49,11 +49,15 @@ c:step('Two clients try to replace revision 1 of colour', function()
   c:note('The first gets revision %d', assert(c:call('kv.cas', 'colour', 1, 'blue')))
   local ok, err = c:call('kv.cas', 'colour', 1, 'red')
   assert(not ok and err.code == 'CONFLICT', 'an outdated revision was accepted')
-  c:note('The second gets %s', err.code)
+  c:note('The second is refused with %s', err.code)
 end, { focus = 'logs replicas' })
 c:wait_equal()
 
-local found = {}
-for _, row in ipairs(assert(c:query('kv.list', '', 1e6))) do found[row[1]] = row[2].value end
+local rows, found = assert(c:query('kv.list', '', 1e6)), {}
+for _, row in ipairs(rows) do found[row[1]] = row[2].value end
 for key, n in pairs(written) do assert(found[key] == n, key .. ' is lost') end
-c:note('Verdict: all %d writes to version 6 and %d to version 7 are in the new format; %d calls failed', by_old, by_new, failed)
+local unanswered = #rows - 1 - by_old - by_new
+local others = unanswered > 0 and (', and %d whose answer was lost'):format(unanswered) or ''
+c:step(('Verdict: all %d rows have the new format: colour, %d writes to version 6, %d to version 7%s'):format(#rows, by_old, by_new, others),
+  nil, { focus = 'logs replicas' })
+c:note('Apart from that CONFLICT, %d calls failed', failed)

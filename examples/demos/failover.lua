@@ -9,14 +9,12 @@ c:show('kv.count')
 
 -- One client writes new keys throughout, and remembers those that the cluster acknowledged. A write whose answer is lost with the
 -- leader has an unknown outcome: the nodes may have it or not.
-local acknowledged, unknown, done = {}, 0, false
+local acknowledged, done = {}, false
 local client = c:go(function()
   local n = 0
   while not done do
     n = n + 1
-    local ok, err = c:call('kv.set', 'key-' .. n, n)
-    if ok then acknowledged[#acknowledged + 1] = n end
-    if err and not err.definite then unknown = unknown + 1 end
+    if c:call('kv.set', 'key-' .. n, n) then acknowledged[#acknowledged + 1] = n end
     c:sleep(3)
   end
 end)
@@ -44,10 +42,13 @@ done = true
 client:wait()
 c:wait_equal()
 
+c:note('One more request to each node reads all its keys')
+local keys
 for _, node in ipairs(c:nodes()) do
   local replica, found = c:with { node = node, read = 'stale' }, {} -- reads this node's own state
-  for _, row in ipairs(assert(replica:query('kv.list', 'key-', 1e6))) do found[row[1]] = row[2] end
+  keys = assert(replica:query('kv.list', 'key-', 1e6))
+  for _, row in ipairs(keys) do found[row[1]] = row[2] end
   for _, n in ipairs(acknowledged) do assert(found['key-' .. n] == n, ('node %d lost write %d'):format(node.id, n)) end
 end
-local others = unknown > 0 and ('; %d more with an unknown outcome'):format(unknown) or ''
-c:note('Verdict: %d acknowledged writes, %d found on every node (all)%s', #acknowledged, #acknowledged, others)
+local others = #keys > #acknowledged and (', and %d whose answer was lost'):format(#keys - #acknowledged) or ''
+c:step(('Verdict: every node has %d keys: all %d acknowledged writes%s'):format(#keys, #acknowledged, others), nil, VIEW)

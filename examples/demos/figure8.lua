@@ -88,4 +88,4 @@ end
 local x = c:query('kv.get', 'x')
 assert(x == (safe and 'blue' or 'red'), 'the wrong write has survived')
 c:wait_commit()
-c:note('Verdict: x is %s; copies commit an entry only in its own term', x)
+c:step(('Verdict: x is %s; copies commit an entry only in its own term'):format(x), nil, { focus = 'nodes logs' })

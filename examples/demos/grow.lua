@@ -61,11 +61,16 @@ local voters = wait_for_voters(3)
 done = true
 client:wait()
 
-local _, digest = c:wait_equal()
+c:wait_equal()
+local keys
 for _, id in ipairs(voters) do
   local replica, found = c:with { node = id, read = 'stale' }, {} -- reads this node's own state
-  for _, row in ipairs(assert(replica:query('kv.list', 'key-', 1e6))) do found[row[1]] = row[2] end
+  keys = assert(replica:query('kv.list', 'key-', 1e6))
+  for _, row in ipairs(keys) do found[row[1]] = row[2] end
   for _, n in ipairs(acknowledged) do assert(found['key-' .. n] == n, 'a write is lost') end
 end
 assert(#acknowledged > 0 and c:check_history() == 'linearizable', 'the history proves nothing')
-c:note('Verdict: %d writes on 3 voters: 0 missing; the history is linearizable; digests of all members are equal: %s', #acknowledged, digest)
+c:note('The other requests have read the members and the keys; the history is linearizable')
+local others = #keys > #acknowledged and (', and %d whose answer was lost'):format(#keys - #acknowledged) or ''
+c:step(('Verdict: each of the 3 voters has %d keys: all %d acknowledged writes%s'):format(#keys, #acknowledged, others),
+  nil, { focus = 'nodes' })

@@ -55,4 +55,5 @@ end, { focus = 'code replicas' })
 
 c:wait_equal()
 assert(c:query('file.read') == 'final by Bob', "Bob's write was overwritten")
-c:note("Verdict: token %d fenced off token %d across a failover, and Bob's write is intact", bob.token, ada.token)
+c:step(("Verdict: token %d fenced off token %d across a failover, and Bob's write is intact"):format(bob.token, ada.token),
+  nil, { focus = 'code replicas' })

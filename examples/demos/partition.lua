@@ -47,7 +47,6 @@ c:step(("Node %d rejoins, and Ann's red is overwritten"):format(old.id), functio
 end, { focus = 'nodes logs' })
 
 assert(c:with { node = old, read = 'stale' }:query('kv.get', 'colour') == 'blue', "the minority's write survived")
-local verdict, checked = c:check_history()
-assert(verdict == 'linearizable', 'the checker could not decide')
-c:note('Verdict: %d operations are linearizable', checked.operations)
+assert(c:check_history() == 'linearizable', 'the checker could not decide')
+c:step('Verdict: every node has blue, and all reads and writes are linearizable', nil, { focus = 'nodes logs' })
 if arg[1] then c:report { html = arg[1] } end

@@ -33,4 +33,4 @@ end, { focus = 'nodes' })
 
 c:wait_equal()
 for n = 1, written do assert(c:query('kv.get', 'key-' .. n) == n, ('write %d is lost'):format(n)) end
-c:note('Verdict: the leader followed the policy, and all %d writes are there', written)
+c:step(('Verdict: the leader followed the policy, and all %d writes are there'):format(written), nil, { focus = 'nodes' })

@@ -50,4 +50,4 @@ local reader = c:leader():client() -- not drawn, unlike c:query
 local ann_paid = reader:query('wallet.paid', 'ann')
 local bob_paid = reader:query('wallet.paid', 'bob')
 assert(ann_paid == 20 and bob_paid == 10, 'only the retry without a session may pay twice')
-c:note('Verdict: Ann paid %d, and Bob paid %d', ann_paid, bob_paid)
+c:step(('Verdict: Ann paid %d, and Bob paid %d'):format(ann_paid, bob_paid), nil, { focus = 'nodes logs' })

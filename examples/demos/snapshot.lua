@@ -53,4 +53,4 @@ local status, replica = behind:status(), c:with { node = behind, read = 'stale' 
 assert(status.snapshot.index > had and status.snapshot.taken == 0, 'the node installed no snapshot')
 assert(status.service.format.name == 'jsonl', 'the cluster uses another format')
 for n = 1, ROWS do assert(replica:query('kv.get', 'key-' .. n) == n, 'a row is lost') end
-c:note('Verdict: node %d restored all %d rows from a snapshot in the format jsonl', behind.id, ROWS)
+c:step(('Verdict: node %d restored all %d rows from a snapshot in the format jsonl'):format(behind.id, ROWS), nil, { focus = 'nodes logs' })

@@ -32,5 +32,5 @@ end, { focus = 'nodes' })
 
 local leader = c:leader()
 assert(leader:status().term > split_term, 'the vote was not split')
-c:note('Verdict: term %d had no leader; node %d leads term %d',
-  split_term, leader.id, leader:status().term)
+c:step(('Verdict: term %d had no leader; node %d leads term %d'):format(split_term, leader.id, leader:status().term),
+  nil, { focus = 'nodes' })

@@ -41,4 +41,4 @@ c:step(('Node %d catches up'):format(far.id), function()
   c:wait_equal()
   for _, reader in ipairs { bob, cat } do assert(reader:query('kv.get', 'score') == '1:0', 'a reader has missed the goal') end
 end, { focus = 'nodes' })
-c:note('Verdict: without the stale reads, the history is %s', (c:check_history()))
+c:step(('Verdict: without the stale reads, the history is %s'):format((c:check_history())), nil, { focus = 'nodes' })

@@ -44,4 +44,4 @@ c:step('ops.resize 3', function()
 end, { focus = 'nodes' })
 
 c:wait_equal()
-c:note('Verdict: the members followed three commands, and node %d leads', c:leader().id)
+c:step(('Verdict: the members followed three commands, and node %d leads'):format(c:leader().id), nil, { focus = 'nodes' })

@@ -2,8 +2,8 @@
 local P, pty = require 'spec.support.processes', require 'spec.support.pty'
 
 local BIN = select(2, P.sh('realpath ' .. P.BIN)):gsub('%s', '')
-local VERDICTS = { checkout = 'and charged each card once', deploy = 'are in the new format; 0 calls failed',
-  failover = 'found on every node (all)', grow = '0 missing', steer = 'followed three commands',
+local VERDICTS = { checkout = 'and charged each card once', deploy = 'Apart from that CONFLICT, 0 calls failed',
+  failover = 'every node has', grow = 'each of the 3 voters has', steer = 'followed three commands',
   lock = "Bob's write is intact", partition = 'are linearizable', region = 'followed the policy',
   snapshot = 'restored all 200 rows', overwrite = '2 nodes dropped entries', stale = 'the history is linearizable' }
 local STAGED = { split = 'had no leader', figure8 = 'x is red', joint = 'needed both majorities', retry = 'Ann paid 20, and Bob paid 10' }
@@ -22,7 +22,7 @@ local function files() return (select(2, P.sh(('cd %s && find here tmp -mindepth
 local function passes(name, options)
   local status, said = tidelock(('demo %s %s'):format(name, options))
   assert.equal(0, status, said)
-  assert.truthy(said:match 'Verdict: [^\n]*\n$':find(VERDICTS[name] or STAGED[name], 1, true), said)
+  assert.truthy(said:match 'Verdict: .*':find(VERDICTS[name] or STAGED[name], 1, true), said)
   assert.falsy(said:find '\27', said)
   assert.equal('', files())
 end

@@ -16,7 +16,7 @@ describe('three real nodes', function()
   it('lose nothing when the leader is killed', function()
     local code, text = run('run examples/demos/failover.lua 300')
     assert.equal(0, code, text)
-    assert.truthy(text:find('%d+ acknowledged writes, %d+ found on every node %(all%)'), text)
+    assert.truthy(text:find('Verdict: every node has %d+ keys: all %d+ acknowledged writes'), text)
   end)
 
   it('lose nothing when all are killed at once under load', function()

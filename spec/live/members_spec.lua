@@ -274,8 +274,8 @@ describe('a cluster under load', function()
     local status, said = P.sh(('timeout 600 %s run examples/demos/grow.lua 2>&1'):format(bin))
     assert.equal(0, status, said)
     for _, text in ipairs { 'Decided by join: add 5 %-%- it asked to join', 'so there are 5 voters of 5',
-      'Decided by policy: replace %d %-%- ', 'Decided by policy: demote %d', 'voters: 0 missing;',
-      'the history is linearizable; digests of all members are equal: %x+' } do
+      'Decided by policy: replace %d %-%- ', 'Decided by policy: demote %d', 'the history is linearizable',
+      'Verdict: each of the 3 voters has %d+ keys: all %d+ acknowledged writes' } do
       assert.truthy(said:find(text), text .. '\n' .. said)
     end
   end)

@@ -51,7 +51,7 @@ describe('one seed', function()
       all[#all + 1] = said
     end
     assert.not_equal(all[1], all[2])
-    for i = 1, 2 do assert.truthy(all[i]:find('found on every node (all)', 1, true), all[i]) end -- a failover loses nothing
+    for i = 1, 2 do assert.truthy(all[i]:find 'Verdict: every node has %d+ keys: all %d+ acknowledged', all[i]) end -- a failover loses nothing
     local file = assert(io.open(BUILD .. '/script.outputs', 'w')) -- spec/support/suite.sh compares it between builds
     file:write(table.concat(all))
     file:close()

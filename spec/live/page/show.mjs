@@ -105,7 +105,7 @@ await step('presents a demo to its end', async () => {
   await says('#status.good', /has ended/)
   const answers = await texts('#nodes td.answer')
   assert.deepEqual(answers, Array(3).fill(answers[0]))
-  assert.ok(Number(answers[0]) >= Number((await text('#notes')).match(/Verdict: (\d+) acknowledged/)[1]))
+  assert.equal(answers[0], (await text('#caption')).match(/^Verdict: every node has (\d+) keys/)[1])
   assert.equal(await started.stop('The final picture'), 0)
 })
 
