@@ -35,7 +35,7 @@ describe('the website', function()
 
   setup(function()
     p, files = P.new(0), {}
-    build_site(p:path 'site', p:write('t-linux-x86_64.tar.gz', 'the release'), p:write('t-source.tar.gz', 'the source'))
+    build_site(p:path 'site', p:write('t-linux-x86_64.tar.gz', 'the release'))
     for _, path in ipairs(lines_of(("find %s -type f -printf '%%P\\n'"):format(p:path 'site'))) do files[path] = p:read('site/' .. path) end
   end)
 
@@ -130,24 +130,25 @@ describe('the website', function()
     assert.matches('href="spec/bank_spec.lua.html"', files['examples/bank.lua.html'], 1, true)
   end)
 
-  it('begins with a service that runs, a demo and the download, and with no command that needs a clone', function()
+  it('begins with a service that runs, a demo, the download and the first command', function()
     local first_screen = files['index.html']:match '<main>(.-)<h2'
     assert.matches('href="demos/failover.html"[^>]*>Play', first_screen)
     assert.matches('href="download.html"[^>]*>Download', first_screen)
-    assert.not_matches('make', first_screen, 1, true)
+    assert.matches('In the source, make demo starts three nodes, [^\n]* is lost%.', text_of(first_screen))
     local service = p:write('poll.lua', text_of(first_screen:match '<pre.-</pre>'))
     p:says('check --strict ' .. service, 0)
     local script = "local h = require 'tidelock.test'.host(arg[1]) h:call('poll.vote', 'tea') print(h:query('poll.result', 'tea').votes)"
     assert.matches('^1%s', p:says(('run %s %s'):format(p:write('add.lua', script), service), 0))
   end)
 
-  it('offers the archives that it is given', function()
+  it('offers the release that it is given, and the source', function()
     assert.matches('href="download.html">Download', files['index.html'], 1, true)
     assert.matches('href="download.html">portable release', files['index.html'], 1, true)
     assert.matches('tidelock call poll.vote tea', (files['download.html']:gsub('<.->', '')), 1, true)
     local offered = {}
-    for address in files['download.html']:gmatch 'href="([^"]*%.tar%.gz)"' do offered[#offered + 1] = files[address] end
-    assert.same({ 'the release', 'the source' }, offered)
+    for address in files['download.html']:gmatch 'href="([^"]*%.tar%.gz)"' do offered[#offered + 1] = address end
+    assert.equal('the release', files[offered[1]])
+    lines_of(('tar -tzf %s | grep -e -source/spec/README.md'):format(p:path('site/' .. offered[2])))
   end)
 
   it('lists the manual in llms.txt, and has all of it in one text', function()
@@ -227,7 +228,8 @@ describe('the website of a changed source', function()
 
   setup(function()
     p = P.new(0)
-    lines_of(('mkdir %s && cp -r README.md LICENSE lua examples src spec %s'):format(p:path 'tree', p:path 'tree'))
+    lines_of(('mkdir %s && cp -r Makefile README.md LICENSE lua examples src spec .ci .clang-format .git?* .luarc.json %s')
+      :format(p:path 'tree', p:path 'tree'))
     readme = p:read 'tree/README.md'
   end)
 
@@ -260,6 +262,9 @@ describe('the website of a changed source', function()
     local home = p:read 'tree/site/index.html'
     assert.matches('0%.250">1,000<.-1%.000">4,000<.-0%.125">500<', home)
     assert.matches('id="thanks".-To all', home)
+    local download = p:read 'tree/site/download.html' -- of a site without a release
+    assert.not_matches('portable', download:match '<main>.*</main>', 1, true)
+    lines_of('gzip -t ' .. p:path('tree/site/' .. download:match 'href="([^"]*%-source%.tar%.gz)"'))
     assert.matches('og:image" content="https://example.org/t/examples/demos/dev.png"', home, 1, true)
     assert.equal('tidelock: Raft ' .. MARKUP, text_of(home:match '<title>(.-) node'))
     for _, path in ipairs { 'index.html', 'demos/index.html', 'manual/index.html', 'manual/tasks.html', 'manual/flows.html' } do
@@ -274,6 +279,7 @@ describe('the website of a changed source', function()
     ['a table of pauses under "Speed"'] = { ['\n| Pause in writes.-\n\n'] = '\n' },
     ['a number in place of "fast"'] = { ['| 64 outstanding | [%d,]+'] = '| 64 outstanding | fast' },
     ['the code of examples/poll.lua under "Three Lua modules"'] = { ['```lua\n%-%- examples/poll.-```'] = '' },
+    ['a block that begins with "make demo'] = { ['    make demo [^\n]*\n'] = '' },
     ['a list of exactly three uses'] = { ['%- %[Prototype[^\n]*\n'] = '' },
   } do
     it('is not built if the README lacks ' .. wanted, function()

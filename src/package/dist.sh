@@ -1,6 +1,6 @@
 #!/bin/sh
 # package/dist.sh: makes the portable release of an installed tree: an archive, an npm package and a wheel.
-# It also packs the source, and the website, which offers both archives.
+# It also packs the website, which offers that archive and one of the source.
 #
 #   sh src/package/dist.sh FOLDER VERSION LAB FILE...      at the top of the source, on Debian
 #
@@ -68,10 +68,10 @@ pack() {
   tar -C "$out" -czf "$out/$2.tar.gz" --sort=name --owner=0 --group=0 --mtime="@$SOURCE_DATE_EPOCH" --transform "s,^$1,$2," "$1"
 }
 
-release=tidelock-$version-linux-$machine source=tidelock-$version-source
+release=tidelock-$version-linux-$machine
 pack tree "$release"
-sh src/package/source.sh "$out" "$source" spec .ci .clang-format .gitattributes .gitignore .luarc.json
-/usr/bin/python3 -B src/package/site/build.py "$binary" "$lab" "$out/site" "$out/$release.tar.gz" "$out/$source.tar.gz"
+/usr/bin/python3 -B src/package/site/build.py "$binary" "$lab" "$out/site" "$out/$release.tar.gz"
+cp "$out/site/tidelock-$version-source.tar.gz" "$out"
 pack site "tidelock-$version-site"
 
 cp -r "$tree" "$out/npm"

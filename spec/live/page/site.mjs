@@ -56,7 +56,7 @@ await resize(1280)
 await step('has a service, the animation and a way to install on its first screen', async () => {
   await page.go(`${top}index.html`)
   await says('main pre', /poll.commands.vote/)
-  for (const selector of ['main pre', 'main img', '.actions [href$="installing.html"]']) {
+  for (const selector of ['main pre', 'main img', '.actions [href="download.html"]']) {
     const bottom = await run(`document.querySelector('${selector}').getBoundingClientRect().bottom`)
     assert.ok(bottom <= 720, `${selector} ends at ${bottom}`)
   }

@@ -1,9 +1,9 @@
 """Builds the website. `make site` runs it, at the top of the source:
 
-    python3 src/package/site/build.py BINARY LAB OUT [RELEASE SOURCE]
+    python3 src/package/site/build.py BINARY LAB OUT [RELEASE]
 
 LAB is the folder with the lab's core and lessons. OUT is a folder that does not exist yet.
-RELEASE and SOURCE are the archives that the site of `make dist` offers.
+The site always offers an archive of the source. RELEASE is the archive of the portable release, which `make dist` adds.
 The variable SITE_URL may name the address at which the site will be published, for the picture in previews of links.
 """
 import json
@@ -105,24 +105,30 @@ def copy_lab(out: Path, built: Path) -> None:
     shutil.copytree(built, folder, dirs_exist_ok=True)
 
 
-def build(binary: Path, lab: Path, out: Path, *archives: Path) -> None:
+def pack_source(out: Path, version: str) -> Path:
+    name = f'tidelock-{version}-source'
+    out.mkdir(parents=True, exist_ok=True)
+    run(Path('sh'), 'src/package/source.sh', out.resolve(), name, 'spec', '.ci', '.clang-format', '.gitattributes', '.gitignore', '.luarc.json')
+    return out / f'{name}.tar.gz'
+
+
+def build(binary: Path, lab: Path, out: Path, release: Path | None = None) -> None:
     contents: Contents = json.loads(run(binary, 'run', HERE / 'contents.lua'))
     (readme, *pages), readme_blocks = render_documents(out, contents)
-    home = home_page(readme_blocks, has_download=bool(archives))
+    home = home_page(readme_blocks, has_release=bool(release))
     books = books_of(contents, {page.path: page.title for page in pages})
     pages += [CommandPage(name, contents).render() for name in contents['commands']]
-    if archives:
-        pages.append(download_page(*archives))
+    pages.append(download_page(pack_source(out, contents['version']), release))
     examples = [example_page(source, contents) for source in contents['examples']]
     gallery = gallery_page({name: record_demo(out, binary, name) for name in contents['demos']}, contents)
     demos = [Page(demo_path(name), f'Demo: {name}', escape(summary)) for name, summary in contents['demos'].items()]
     write(out / 'sections.js', search_index([readme, *pages, *demos], contents))
     for page in [home, gallery, *pages, *examples, *(book.index() for book in books), Page(SEARCH, 'Search', SEARCH_BODY)]:
-        write(out / page.path, framed(page, books, contents['version'], has_download=bool(archives)))
+        write(out / page.path, framed(page, books, contents['version']))
     for path, text in plain_texts(contents).items():
         write(out / path, text)
     copy_lab(out, lab)
-    for file in [*HERE.glob('*.css'), *HERE.glob('*.js'), WEB / 'style.css', WEB / 'icon.svg', LUNR, Path('LICENSE'), *archives]:
+    for file in [*HERE.glob('*.css'), *HERE.glob('*.js'), WEB / 'style.css', WEB / 'icon.svg', LUNR, Path('LICENSE'), *filter(None, [release])]:
         write(out / file.name, file.read_bytes())
     write(out / 'lunr.LICENSE', Path('/usr/share/doc/libjs-lunr/copyright').read_bytes())
 

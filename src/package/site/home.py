@@ -18,16 +18,17 @@ def band(heading: str, beside: str, body: str) -> str:
     return f'<section class="band"><div>{heading}{beside}</div><div>{body}</div></section>'
 
 
-def hero(top: Section, service: str, has_download: bool) -> tuple[str, str]:
-    """Returns the first screen, and the site's description. It omits the README's first commands, because they need a clone."""
+def hero(top: Section, service: str) -> tuple[str, str]:
+    """Returns the first screen, and the site's description."""
     opening = top.find('a first sentence "tidelock is a **CLAIM**: ..."', r'<p>tidelock is (a <strong>.*?</strong>): (.*)</p>')
     animation = top.find('an animation', r'<p><a [^>]*>(<img [^>]*>)')[1]
-    get_it = ('Download', DOWNLOAD) if has_download else ('Install', topic_path('installing'))
+    commands = top.find('a block that begins with "make demo  # WHAT IT DOES"', CODE + r'.*?make\W.*?demo.*?# (.*?)(?:</span>)?\n')
     html = f'''<section class="hero">
 <h1 id="tidelock">{capitalized(opening[1])}</h1>
 <p class="summary">{capitalized(opening[2])}</p>
 <p class="actions">{link('Play the demo', demo_path('failover'), HOME, ' class="button primary"')}
-{link(*get_it, HOME, ' class="button"')} {link('Follow the tutorial', topic_path('tutorial'), HOME, ' class="button"')}</p>
+{link('Download', DOWNLOAD, HOME, ' class="button"')} {link('Follow the tutorial', topic_path('tutorial'), HOME, ' class="button"')}</p>
+<p class="command">In <a href="{DOWNLOAD}#source">the source</a>, <code>make demo</code> {commands[1]}.</p>
 <div class="showcase">{service}<figure class="card">
 <a href="{demo_path('failover')}">
 <picture><source media="(prefers-reduced-motion: reduce)" srcset="{frame_path('failover')}">{animation}</picture></a>
@@ -55,10 +56,10 @@ def modules(section: Section) -> str:
                    for i, piece in enumerate(pieces))
 
 
-def home_page(blocks: list[str], has_download: bool) -> Page:
+def home_page(blocks: list[str], has_release: bool) -> Page:
     readme = Readme(blocks)
     top, lua, choice = readme.take('tidelock'), readme.take('Three Lua modules'), readme.take('When to choose it')
-    first_screen, description = hero(top, lua.find('the code of examples/poll.lua', CODE + '.*examples/poll').string, has_download)
+    first_screen, description = hero(top, lua.find('the code of examples/poll.lua', CODE + '.*examples/poll').string)
     html = [first_screen, uses(choice)]
 
     works = readme.take('How it works')
@@ -86,7 +87,7 @@ def home_page(blocks: list[str], has_download: bool) -> Page:
     html.append(band(manual.heading, link('Read the manual', 'manual/index.html', HOME, ' class="button primary"'), manual.rest()))
 
     body = '\n'.join(html)
-    if has_download:
+    if has_release:
         # The README can only link to the manual's section on the release, but this site has the release itself.
         body = body.replace(f'href="{ABOUT_RELEASE}"', f'href="{DOWNLOAD}"')
     claim = text_in(re.findall('<strong>.*?</strong>', first_screen)[0])

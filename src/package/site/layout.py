@@ -111,13 +111,11 @@ def sidebar(book: Book, page: Page) -> str:
     return f'<nav id="site-contents" aria-label="{book.title}">\n{navigation(book, page)}\n{whole_manual}\n</nav>'
 
 
-def framed(page: Page, books: list[Book], version: str, has_download: bool) -> str:
+def framed(page: Page, books: list[Book], version: str) -> str:
     book = next((book for book in books if book.has(page)), books[0])
     tabs = [link(one.title, one.path, page.path, ' aria-current="true"' if one.has(page) else '') for one in books]
     tabs.append(link('Demos', DEMOS, page.path, ' aria-current="true"' if page.path == DEMOS else ''))
-    tabs += [link('Examples', EXAMPLES, page.path), link('Lab', LAB, page.path)]
-    if has_download:
-        tabs.append(link('Download', DOWNLOAD, page.path))
+    tabs += [link('Examples', EXAMPLES, page.path), link('Lab', LAB, page.path), link('Download', DOWNLOAD, page.path)]
     has_sidebar = page.path not in (HOME, DEMOS)
     if has_sidebar:
         tabs.append('<a class="to-contents" href="#site-contents">Contents</a>')
