@@ -178,11 +178,16 @@ showSpeed(1)
 byId('kinds').append(...boxes.map(box => make('label', {}, box, ' ', box.name)))
 byId('file').addEventListener('change', event => event.target.files[0] && open(event.target.files[0]))
 byId('moment').addEventListener('input', event => choose(event.target.valueAsNumber))
-byId('speed').addEventListener('change', event => { chosenSpeed = Number(event.target.value) })
+byId('speed').addEventListener('change', event => {
+  chosenSpeed = Number(event.target.value)
+  event.target.blur()
+})
 byId('play').addEventListener('click', playOrPause)
 byId('back').addEventListener('click', goBack)
 byId('continue').addEventListener('click', goNext)
 listenToKeys()
+// What has been clicked must not keep the focus, or it would take Space and the arrows for itself. An open menu needs the focus.
+addEventListener('click', () => document.activeElement.matches('select, :focus-visible') || document.activeElement.blur())
 addEventListener('keydown', event => {
   if (event.key !== ' ' || !run || event.target.matches('button, select, input:not([type=range])')) return
   event.preventDefault()
