@@ -18,7 +18,13 @@ const SIGNS = { ok: '✓', refused: '✕', unknown: '?', waiting: '…' }
 /** @typedef {import('./picture.js').Picture} Picture */
 /** @typedef {import('./picture.js').Point} Point */
 /** @typedef {import('./scene.js').Scene} Scene */
-/** @typedef {{ caller: Caller, below: string[], lines: number }} Card `below` has the lines of a result that is too long for the first */
+/**
+ * @typedef {object} Card
+ * @property {Caller} caller
+ * @property {string[]} what the lines of its call
+ * @property {string[]} below the lines of a result that is too long for the first line
+ * @property {number} lines
+ */
 
 /** @type {WeakMap<Picture, { arrows: SVGElement, cards: SVGElement }>} */
 const layers = new WeakMap()
@@ -105,7 +111,7 @@ function cardText(call, room) {
 const isEarlier = ({ call, task }, { round }) => !task && call !== undefined && call.outcome !== 'waiting' && call.round < round
 
 /**
- * Shares out the lines that the cards can have beyond two each: first to results that do not fit beside the name, then to details.
+ * Shares out the lines that the cards can have beyond two each: to results that do not fit beside the name, then to details, then to calls.
  * @param {Caller[]} callers @param {number} room the width of a line @param {number} spare lines @returns {Card[]}
  */
 function planCards(callers, room, spare) {
@@ -113,11 +119,18 @@ function planCards(callers, room, spare) {
   const most = Math.min(RESULT_LINES_MAX, Math.floor(spare / long.length))
   const results = callers.map(caller => long.includes(caller) ? wrapTo(headOf(caller)[1], TEXT, room, most) : [])
   const hasDetails = results.flat().length + callers.length - long.length <= spare
-  return callers.map((caller, i) => ({ caller, below: results[i], lines: 2 + (results[i].length || Number(hasDetails)) }))
+  const further = results.map(result => result.length || Number(hasDetails))
+  let left = further.reduce((rest, lines) => rest - lines, spare)
+  return callers.map((caller, i) => {
+    const call = callOf(caller), text = call && !caller.task ? cardText(call, room) : call?.name ?? caller.task ?? ''
+    const what = wrapTo(text, TEXT, room, Math.min(RESULT_LINES_MAX, 1 + left))
+    left -= what.length - 1
+    return { caller, what, below: results[i], lines: 1 + what.length + further[i] }
+  })
 }
 
 /** @param {Card} card @param {Point} place @param {number} width @param {boolean} earlier */
-function drawCard({ caller, below, lines }, { x, y }, width, earlier) {
+function drawCard({ caller, what, below, lines }, { x, y }, width, earlier) {
   const { task, state = 'running' } = caller, call = callOf(caller), room = width - 2 * GAP
   const text = (/** @type {string} */ looks, /** @type {number} */ line, content = '', most = room) => line > lines ? undefined
     : draw('text', { class: looks, x: looks === 'result' ? width - GAP : GAP, y: line * LINE - 1 }, shortenTo(content, TEXT, most))
@@ -127,8 +140,9 @@ function drawCard({ caller, below, lines }, { x, y }, width, earlier) {
   return draw('g', { class: `caller ${tone}`, 'data-name': caller.name, transform: `translate(${x} ${y})` },
     draw('rect', { width, height: heightOf(lines), rx: task ? 1 : 10 }), text('who', 1, title),
     text('result', 1, result, Math.ceil(room - widthOf(title, TEXT) - GAP)),
-    text('what', 2, call && !task ? cardText(call, room) : call?.name ?? task),
-    ...below.length > 0 ? below.map((line, i) => text('long', 3 + i, line)) : [text('how', 3, call && detailsOf(call, room))])
+    ...what.map((line, i) => text('what', 2 + i, line)),
+    ...below.length > 0 ? below.map((line, i) => text('long', 2 + what.length + i, line))
+      : [text('how', 2 + what.length, call && detailsOf(call, room))])
 }
 
 /** Finds the control point of the flattest curve around nodes and labels. @param {Point} from @param {Point} to @param {Point[]} places */
