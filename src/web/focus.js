@@ -22,7 +22,7 @@ export function listenToFocus(redraw) {
 
 /** @param {HTMLElement} root @param {Scene} scene @returns {string[]} the parts in focus */
 export function showFocus(root, scene) {
-  if (scene.step !== step) showsAll = false
+  if (scene.step && scene.step !== step) showsAll = false // a click ends a step, but must not hide the nodes
   step = scene.step
   const named = partsOf(scene), parts = showsAll ? [] : named
   const button = /** @type {HTMLElement} */ (document.getElementById('parts'))

@@ -7,6 +7,9 @@ import { cellsOf, needsPanel } from './replica.js'
 
 const NODES_MAX = 32, CLUSTERS_MAX = 32, HISTORY_MAX = 5000, SLOTS_MAX = 20000, OPEN_MAX = 10000
 const REPAIRS = ['start', 'join', 'resume', 'heal', 'reconnect', 'deliver', 'release', 'release_entries', 'release_timeouts', 'release_disk']
+/** @type {Record<string, string>} what a speaker can do by a click, as it reads afterwards */
+const CLICKED = { kill: 'killed', start: 'started', pause: 'paused', resume: 'resumed', cut: 'cut the link between',
+  reconnect: 'reconnected nodes', heal: 'repaired the network' }
 const NOTES_MAX = 200
 const TOGETHER_MS = 150 // a healthy follower hears of a commit with the next heartbeat at the latest
 export const LISTED = 14 // events
@@ -64,6 +67,7 @@ export class Scene {
   hasPrompts = false
   /** @type {string[]} since the last step */ notes = []
   /** @type {string[]} the steps and notes since the last prompt, before the current step */ earlier = []
+  /** @type {string[]} the notes on what the speaker has done since the last step or Next */ clicks = []
   prompted = false // since the last step
   /** @type {Map<number, Line>} requests without a reply */ open = new Map()
   /** @type {Map<number, Record<Outcome, number>>} outcomes by the start of a slot of time */ slots = new Map()
@@ -148,6 +152,7 @@ export class Scene {
 
   /** @param {Line} line */
   add(line) {
+    if (line.by_hand && line.what in CLICKED) this.addClick(line)
     if (line.cluster > 1) return this.addToCluster(line)
     if (line.kind === 'reply' && this.isEarly(line) && this.early.length < OPEN_MAX) return void this.early.push(line)
     if (line.kind === 'script') this.active = this
@@ -173,7 +178,11 @@ export class Scene {
       case 'pin': this.pins.set(line.pin, textOf(line.label)); break
       case 'prompt': this.prompt = line; this.prompted = this.hasPrompts = true; break
       case 'invited': this.invitesClick = true; break
-      case 'continued': this.prompt = undefined; this.invitesClick = false; this.nextRound(); break
+      case 'continued':
+        this.notes = this.notes.filter(note => !this.clicks.includes(note)) // a guard may undo them now
+        Object.assign(this, { prompt: undefined, invitesClick: false, clicks: [] })
+        this.nextRound()
+        break
       case 'step_end': this.speeds = this.speeds.filter((_, i) => i !== this.speeds.lastIndexOf(line.speed)); break
       case 'guarded': this.isGuarded = true; break
       case 'saving': this.saves = true; break
@@ -301,7 +310,7 @@ export class Scene {
     if (line.what === 'step') {
       const earlier = this.prompted ? [] : [...this.earlier, this.step, ...this.notes].filter(Boolean).slice(-NOTES_MAX)
       const focus = Array.from(line.focus ?? [], textOf)
-      Object.assign(this, { step: text, notes: [], earlier, prompted: false, focus })
+      Object.assign(this, { step: text, notes: [], clicks: [], earlier, prompted: false, focus })
       if (line.speed > 0) this.speeds.push(line.speed)
       if (!this.hasPrompts) this.nextRound()
     }
@@ -309,6 +318,18 @@ export class Scene {
     const repairs = line.what === 'campaign' || REPAIRS.includes(line.what === 'worker' ? text.split(' ')[0] : line.what)
     const sort = line.what === 'step' ? 'step' : repairs ? 'change' : 'fault'
     this.mark(line, sort, line.by_hand ? `${text} (by hand)` : text, repairs ? 'repair' : sort)
+  }
+
+  /**
+   * The script's words describe the cluster before the click, so they give way. Without a step, the caption says who leads now.
+   * @param {Line} line
+   */
+  addClick({ what, text, cluster = 1 }) {
+    if (!this.step && !this.prompt && this.notes.length === 0) return // nothing is being told, as on dev's page
+    const label = this.labelOf(this.clusters[cluster - 1])
+    keep(this.clicks, `${label}The speaker has ${textOf(text).replace(what, CLICKED[what])}`, NOTES_MAX)
+    Object.assign(this, { step: '', earlier: [], notes: [...this.clicks] })
+    this.prompt &&= { ...this.prompt, text: 'Next continues the script' }
   }
 
   /** Busy nodes report their logs only now and then, so a reply waits until the picture shows its entry as committed. @param {Line} reply */

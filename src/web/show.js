@@ -52,7 +52,8 @@ function openMenu(id, byKey, cluster = 1) {
   if (byKey) menu.firstChild.focus()
 }
 
-const pastStops = () => scene.prompt ? stops.slice(0, -1) : stops
+// After a click, the prompt that still waits is in the past too.
+const pastStops = () => scene.prompt && scene.clicks.length === 0 ? stops.slice(0, -1) : stops
 
 /** Shows the run as it was at a prompt. @param {number} [stop] undefined: the present */
 function visit(stop) {

@@ -386,6 +386,20 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     end)
   end
 
+  it("follows a speaker's clicks, and ends demos with verdicts that match the picture, in both browsers", function()
+    local p = P.new(2)
+    finally(function() p:close() end)
+    require 'spec.support.site'(p:path 'site')
+    for i, browser in ipairs { 'Chromium', 'Firefox' } do
+      -- On virtual time, a busy machine causes no further election.
+      p:background(('run examples/demos/failover.lua --mode sim --show=%d 20'):format(p.ports[i]), browser)
+      p:wait('the address of the show', function() return p:read(browser .. '.said'):find 'http://' end)
+      local code, said = P.sh(('node spec/live/page/speaker.mjs %s http://127.0.0.1:%d/ %s %s 2>&1'):format(browser, p.ports[i], p:path 'site',
+        os.getenv('SHOTS') or ''))
+      assert.equal(0, code, said)
+    end
+  end)
+
   it('wraps or moves the labels of a picture', function()
     local p = P.new(0)
     finally(function() p:close() end)
