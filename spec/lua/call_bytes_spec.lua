@@ -87,6 +87,23 @@ describe('the limit call_bytes', function()
     assert.matches('needed more memory', select(2, snapshot.query(m, 't.hold', 250)).message)
   end)
 
+  it('lets a long query and a command read many large rows, one at a time', function()
+    local snapshot, C = require 'spec.support.snapshot', machine.C
+    local m = limited(machine.new { lua_bytes_max = 8 * MIB, t = [[
+      local function scan(ctx)
+        local small, bytes = {}, 0
+        for i = 1, 10000 do small[i] = {} end -- a collection now takes many steps
+        for _, text in ctx.db.rows:pairs() do bytes = bytes + #text end
+        return bytes + #small
+      end
+      return { name = 't', version = 1, state = { rows = 'map' }, queries = { scan = scan },
+        commands = { run = scan, put = function(ctx, i) ctx.db.rows:put(i, i .. ('x'):rep(499998)) end } }]] }, 8 * MIB)
+    for i = 10, 99 do assert.is_true((call(m, 't.put', i))) end
+    m.reader = ffi.gc(C.reader_new(8 * MIB), C.reader_free)
+    assert.equal(45010000, (select(2, call(m, 't.run'))))
+    assert.same({ 45010000 }, { (snapshot.query(m, 't.scan')) })
+  end)
+
   it('admits the largest call that runtime 3 could run in the same memory', function()
     for _, item in ipairs { '{}', "'key' .. i", "('x'):rep(2000) .. i", 'function() return i end', '{ a = i, b = i }' } do
       local fields = ('commands = { fill = function(_, n) local t = {} for i = 1, n do t[i] = %s end for _ = 1, 1e5 do end end }'):format(item)
