@@ -33,4 +33,4 @@ local nodes = 0
 c.recording:follow(function(line) nodes = nodes + (line.kind == 'overwritten' and 1 or 0) end)()
 assert(nodes > 0, 'no entry was overwritten')
 assert(c:with { node = old, read = 'stale' }:query('kv.get', 'x') == 'kept', "the minority's write survived")
-c:step(('Verdict: %d nodes dropped entries that were never acknowledged'):format(nodes), nil, { focus = 'nodes logs' })
+c:step(('Verdict: %d nodes dropped entries that had never been acknowledged'):format(nodes), nil, { focus = 'nodes logs' })
