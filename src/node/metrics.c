@@ -78,14 +78,14 @@ static struct slice cut(struct slice text)
     return slice_make(text.data, (size_t)(unicode_check(text, &count) - text.data));
 }
 
-/* Keeps a request that has failed or was slow, if it went to a service. */
+/* Keeps a request that has failed or was slow, if it went to a service. A client that cannot open a session never sends its command. */
 static void notable_add(struct notable *notable, struct slice name, uint64_t took_us,
                         const struct client_answer *answer)
 {
     struct slice code = {0};
     struct slice message = {0};
     struct slice data;
-    if (!is_of_a_service(name))
+    if (!is_of_a_service(name) && (answer->ok || !slice_is(name, "tidelock.session_open")))
         return;
     const bool error = !answer->ok && error_unpack(answer->unredacted.size > 0 ? answer->unredacted : answer->value,
                                                    &code, &message, &data) == STATUS_OK;
