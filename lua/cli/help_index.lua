@@ -528,7 +528,7 @@ index.terms = {
   ['security'] = [[tls, encrypt, cluster key, encrypt traffic, secure, node authentication, https, ssl, secrets, shared secret, peer tls,
     secure nodes, encrypt in transit, generate key, password protect, trust local, whom to trust]],
   ['security#create-tokens'] = [[api key, api token, access token, create token, revoke token, rbac, admin token, read only token,
-    one token several tasks,
+    one token several tasks, browse role,
     service account, token roles, worker token, backend authentication, client authentication, acl, rotate token, leaked token,
     token expiry, credentials, bearer token, authentication, service token, admin password, admin access, root user, scopes, tokens,
     server to server]],

@@ -12,14 +12,15 @@ local token = {
   examples = {
     { 'tidelock token add shop --role kv=write --role stock=read --days 90', 'write in kv and read in stock, for 90 days' },
     { 'tidelock token add anna --role admin', 'an administrator' },
+    { 'tidelock token add support --role shop=browse', 'see the rows of shop, and change nothing' },
     { 'tidelock token add mailer --role shop.mail=work', 'a worker for one task; shop=work: for all tasks of shop' },
     { 'tidelock token add anonymous --role kv=read', 'what clients without a token may do; it replaces what they could do before' },
   },
   paragraphs = { [[If the cluster has a key, the first token needs it (--cluster-key FILE), or a member's certificate. Save an admin token
     before you add `anonymous`, because clients without a token then lose all other rights.]] },
   options = {
-    { '--role [MOUNT=]ROLE', [[read, write, deploy or work, in one service or in all; admin: everything; backup: take
-      backups]], many = true, values = 'read write deploy work admin backup' },
+    { '--role [MOUNT=]ROLE', [[read, write, deploy, browse or work, in one service or in all; admin: everything; backup: take
+      backups]], many = true, values = 'read write deploy browse work admin backup' },
     { '--days TIME', 'how long the token is valid (no end; a bare number is days)' },
     common.to(), common.timeout '5s', common.json(),
   },
@@ -30,6 +31,7 @@ token.DEV = 'tidelock-dev'
 
 local LOOK_MS = 2000 -- to look for the services of roles
 local ROLES = { none = 0, backup = 0, read = 1, write = 2, deploy = 3, admin = 4 }
+local APART = { browse = true, work = true } -- a mount may have one of them beside another role, under a second key
 
 -- Reads the words of --role. -> { mount = role }
 local function roles_of(words, cli)
@@ -38,21 +40,25 @@ local function roles_of(words, cli)
     local mount, role = word:match('^([a-z][a-z0-9_]*)=(%l+)$')
     if not mount then mount, role = word:match('^([a-z][a-z0-9_]*%.[%w_*]+)=(work)$') end
     mount, role = mount or '*', role or word
-    if not ROLES[role] and role ~= 'work' then
-      cli.stop(2, '--role ', word, ': write read, write, deploy, admin or backup, MOUNT=read for one service, or MOUNT.TASK=work for a worker')
+    if not ROLES[role] and not APART[role] then
+      cli.stop(2, '--role ', word, ': write read, write, deploy, browse, admin or backup, MOUNT=read for one service, '
+        .. 'or MOUNT.TASK=work for a worker')
     end
     if role == 'admin' and mount ~= '*' then cli.stop(2, '--role ', word, ': an administrator is one of the whole cluster: --role admin') end
     if role == 'backup' and (mount ~= '*' or #words > 1) then
       cli.stop(2, '--role backup covers the whole cluster, and takes no other role: make a token with this role alone')
     end
-    if roles[mount] and (roles[mount] == 'work') ~= (role == 'work') then -- a mount may have both, under two keys
-      roles[mount .. '.*'], role = 'work', role == 'work' and roles[mount] or role
+    local other, second = roles[mount], roles[mount .. '.*']
+    if other and other ~= role and (APART[other] or APART[role]) then
+      if other == 'work' or not APART[role] then role, other = other, role end -- browse includes read only under the first key
+      if second and second ~= role then cli.stop(2, '--role ', word, ': one service takes browse, work and a third role only in two tokens') end
+      roles[mount .. '.*'], role = role, other
     end
     roles[mount] = role
   end
   if next(roles) == nil then cli.stop(2, 'token add needs --role: read, write, deploy or admin, or MOUNT=read for one service') end
   for mount, role in pairs(roles) do
-    if role ~= 'work' and ROLES[role] < (ROLES[roles['*']] or 0) then
+    if not APART[role] and ROLES[role] < (ROLES[roles['*']] or 0) then
       cli.stop(2, ('--role %s=%s would restrict nothing, because roles add up and --role %s covers %s too: leave it out, or name each '
         .. 'service with its role'):format(mount, role, roles['*'], mount))
     end

@@ -40,7 +40,7 @@ local function read_keys(c, target, progress)
     progress()
     local value, err = c:raw('tidelock.rows', wire.pack { mount, map, range }, { query = true, read = 'linearizable' }, true)
     if err then
-      if err.code == 'DENIED' then err.message = '--missing needs the role admin to read the keys: ' .. err.message end
+      if err.code == 'DENIED' then err.message = '--missing must read the keys: ' .. err.message end
       error(err, 0)
     end
     local _, page = assert(wire.unpack(value))

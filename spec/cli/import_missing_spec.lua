@@ -129,8 +129,8 @@ describe('tidelock import --missing', function()
     end
   end)
 
-  it('says that it needs admin', function()
+  it('says that it needs browse', function()
     local token = p:write('token', p:says('token add deployer --role deploy', 0):match 'tidelock_%x+')
-    import(row(1, 'old'), '--missing --token-file ' .. token, 7, '--missing needs the role admin', 'nothing was imported')
+    import(row(1, 'old'), '--missing --token-file ' .. token, 7, '--missing must read the keys: this needs the role browse', 'nothing was imported')
   end)
 end)

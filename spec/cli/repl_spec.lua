@@ -130,9 +130,9 @@ describe('tidelock repl', function()
     p:says("repl -e 'tidelock.snapshot --dry-run'", 2, 'this request changes the node')
   end)
 
-  it('shows rows to administrators alone', function()
+  it('shows rows to administrators, but not to deployers', function()
     local function token(name, role) return p:write(name, p:says(('token add %s --role %s'):format(name, role), 0):match 'tidelock_%x+') end
-    p:says("repl -e 'kv.get b' -e 'rows kv.rows' --token-file " .. token('deployer', 'deploy'), 7, '1\nDENIED: this needs the role admin')
+    p:says("repl -e 'kv.get b' -e 'rows kv.rows' --token-file " .. token('deployer', 'deploy'), 7, '1\nDENIED: this needs the role browse')
     p:says('query --live tidelock.rows kv rows --token-file ' .. p:path 'deployer', 2)
     p:says("repl -e 'row kv.rows b' --token-file " .. token('boss', 'admin'), 0, '1\n')
   end)

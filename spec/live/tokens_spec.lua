@@ -120,6 +120,19 @@ describe('a token', function()
     assert.equal(table.concat(expected, '\n') .. '\n', said)
   end)
 
+  it('with the role browse may read rows, and otherwise only what read may', function()
+    p:write('browse', p:says('token add browse --role kv=browse --cluster-key ' .. p:path 'key', 0))
+    settle()
+    local list, line = {}, {}
+    for i, one in ipairs(REQUESTS) do
+      list[i] = ('[%q,%q]'):format(one[1], one[2])
+      line[i] = (one[3] == 'none' or one[3] == 'read' or one[1] == 'tidelock.rows') and 'y' or 'n'
+    end
+    assert.equal(('browse\t%s\n'):format(table.concat(line)), p:says(([[run %s %s %s %s '{"roles":["browse"],"requests":[%s]}']]):format(
+      p:path 'by_rpc.lua', p.line:gsub('%d=', ''), p:path 'crt', p.dir, table.concat(list, ',')), 0))
+    p:says('token revoke browse --cluster-key ' .. p:path 'key', 0)
+  end)
+
   it('has a role stated above for every request that a node knows', function()
     local listed = {}
     for _, one in ipairs(REQUESTS) do listed[one[1]] = true end

@@ -31,6 +31,12 @@ describe('tokens', function()
     return ok or nil, not ok and value.code or nil
   end
 
+  it('have the role browse only from runtime 10', function()
+    assert.is_true(change('a', HASH, { kv = 'browse' }, 0))
+    m = machine.new { runtime = 9, t = "return { name = 't', version = 1, commands = {} }" }
+    assert.same({ nil, 'BAD_ARGS' }, { change('a', HASH, { kv = 'browse' }, 0) })
+  end)
+
   it('have roles in one service or in all, and an end', function()
     assert.is_true(change('a', HASH, { kv = 'write', other = 'deploy' }, 0))
     assert.same({ C.ACCESS_WRITE, C.ACCESS_DEPLOY, true }, roles(m, 'a'))

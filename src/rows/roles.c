@@ -5,7 +5,8 @@
 #include "rows/host_rows.h"
 #include "wire/pack.h"
 
-static const char *const words[ACCESS_ROLES] = {"none", "backup", "work", "read", "write", "deploy", "admin"};
+static const char *const words[ACCESS_ROLES] = {"none",   "backup", "work",   "read",
+                                                "browse", "write",  "deploy", "admin"};
 
 static struct pack_reader open_roles(struct slice roles)
 {
@@ -30,6 +31,13 @@ static bool covers(struct slice name, struct slice mount)
     return slice_equal(name, mount) || slice_equal(name, slice_text("*"));
 }
 
+static struct slice without_suffix(struct slice name)
+{
+    if (name.size > 2 && memcmp(name.data + name.size - 2, ".*", 2) == 0)
+        name.size -= 2;
+    return name;
+}
+
 enum access_role roles_find(struct slice roles, struct slice mount)
 {
     enum access_role best = ACCESS_NONE;
@@ -47,12 +55,22 @@ bool roles_may_work(struct slice roles, struct slice task)
     enum access_role role = ACCESS_NONE;
     struct slice name;
     for (struct pack_reader reader = open_roles(roles); next_role(&reader, &name, &role);) {
-        if (role == ACCESS_WORK && name.size > 2 && memcmp(name.data + name.size - 2, ".*", 2) == 0)
-            name.size -= 2;
+        if (role == ACCESS_WORK)
+            name = without_suffix(name);
         if (role == ACCESS_WORK ? covers(name, mount) || slice_equal(name, task)
                                 : role >= ACCESS_DEPLOY && covers(name, mount))
             return true;
     }
+    return false;
+}
+
+bool roles_may_browse(struct slice roles, struct slice mount)
+{
+    enum access_role role = ACCESS_NONE;
+    struct slice name;
+    for (struct pack_reader reader = open_roles(roles); next_role(&reader, &name, &role);)
+        if ((role == ACCESS_BROWSE || role == ACCESS_ADMIN) && covers(without_suffix(name), mount))
+            return true;
     return false;
 }
 

@@ -68,7 +68,7 @@
     STATE(openapi, READ, ANY_MOUNT, 1_MIB, 0, GET("/v1/openapi.json", DOCUMENT), "describes the services in OpenAPI") \
     LEADER(pending_timer_change, DEPLOY, NAMED_MOUNT, 1_MIB, 0, NO_ROUTE, "runs a pending timer now, or cancels it") \
     STATE(pending_timers, DEPLOY, NAMED_MOUNT, 1_MIB, 0, NO_ROUTE, "a page of the pending timers and schedules of a service") \
-    STATE(rows, ADMIN, ALL_MOUNTS, 1_MIB, 0, NO_ROUTE, "a page of the rows of a map") \
+    STATE(rows, BROWSE, NAMED_MOUNT, 1_MIB, 0, NO_ROUTE, "a page of the rows of a map") \
     LEADER(session_end, WRITE, ANY_MOUNT, 1_MIB, 0, NO_ROUTE, "closes a session") \
     LEADER(session_keep, WRITE, ANY_MOUNT, 1_MIB, 0, NO_ROUTE, "keeps an idle session open") \
     LEADER(session_open, WRITE, ANY_MOUNT, 1_MIB, 0, NO_ROUTE, "opens a session, which expires when it is not used for ttl_ms") \

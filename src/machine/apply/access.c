@@ -133,7 +133,7 @@ bool access_only_reads_some(const struct access_user *user)
         struct slice name;
         struct slice word;
         CHECK(pack_read_text(&reader, &name) == STATUS_OK && pack_read_text(&reader, &word) == STATUS_OK);
-        reads = slice_equal(word, slice_text(access_role_word(ACCESS_READ)));
+        reads = slice_is(word, access_role_word(ACCESS_READ)) || slice_is(word, access_role_word(ACCESS_BROWSE));
     }
     return reads && access_role_in(user, slice_text("*")) < ACCESS_WRITE;
 }

@@ -77,6 +77,13 @@ static bool is_anonymous(const struct token *token)
     return slice_equal(token->name, slice_text(ACCESS_ANONYMOUS));
 }
 
+bool tokens_need_later_runtime(struct slice args, uint64_t runtime)
+{
+    struct token token;
+    return runtime < 10 && read_token(args, &token) && token.roles.size > 0 &&
+           roles_have(token.roles, ACCESS_BROWSE);
+}
+
 struct slice tokens_keep_anonymous(struct slice args)
 {
     /* ["anonymous", "", {"*": "none"}, 0]: the string's terminator is the 0 */
@@ -102,7 +109,8 @@ static bool has_role_below_general(struct slice roles)
     uint32_t count = 0;
     CHECK(pack_read_map(&reader, &count) == STATUS_OK);
     while (pack_read_text(&reader, &mount) == STATUS_OK && pack_read_text(&reader, &word) == STATUS_OK)
-        if (access_role_read(word, &role) && role != ACCESS_WORK && role < roles_find(roles, slice_text("*")))
+        if (access_role_read(word, &role) && role != ACCESS_WORK && role != ACCESS_BROWSE &&
+            role < roles_find(roles, slice_text("*")))
             return true;
     return false;
 }
@@ -189,7 +197,7 @@ enum vm_outcome tokens_change(struct machine *machine, struct slice payload, str
         pack_boolean(result, true);
         return VM_OK;
     }
-    if (!read_token(payload, &token))
+    if (!read_token(payload, &token) || tokens_need_later_runtime(payload, machine->limits.runtime))
         return machine_refuse(result, ERROR_BAD_ARGS, usage);
     host_key(&key, HOST_MEMBERSHIP, slice_text(TOKEN), token.name);
     enum vm_outcome outcome = VM_OK;

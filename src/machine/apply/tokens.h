@@ -23,6 +23,9 @@ const char *tokens_encode(struct slice args, struct buffer *payload);
 /* If these arguments revoke "anonymous", returns static ones that leave it a row with the role none. Otherwise returns `args`. */
 struct slice tokens_keep_anonymous(struct slice args);
 
+/* Whether the arguments of tidelock.tokens, or their entry, give the role browse before runtime 10, when some nodes may not know it. */
+bool tokens_need_later_runtime(struct slice args, uint64_t runtime);
+
 /* Applies an entry TOKEN: the answer is true. */
 enum vm_outcome tokens_change(struct machine *machine, struct slice payload, struct buffer *result);
 
