@@ -175,8 +175,7 @@ local PAGE = [[
   }
 
   // The client finds the other nodes, and runs each command once, even across a failover. Each tab keeps its own login.
-  const token = document.cookie.match(/\btidelock_token=([^;]+)/)?.[1] // the one that you entered on the node's own page, if any
-  const db = connect(undefined, { keepLogin: true, onUser: showUser, onState: showState, ...token && { token } })
+  const db = connect(undefined, { keepLogin: true, onUser: showUser, onState: showState })
 
   // `tidelock dev` prints a login link for each of its users. On a public host, such a link could put a visitor into a stranger's account.
   function logInFromLink() {

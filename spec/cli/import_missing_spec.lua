@@ -131,6 +131,6 @@ describe('tidelock import --missing', function()
 
   it('says that it needs browse', function()
     local token = p:write('token', p:says('token add deployer --role deploy', 0):match 'tidelock_%x+')
-    import(row(1, 'old'), '--missing --token-file ' .. token, 7, '--missing must read the keys: this needs the role browse', 'nothing was imported')
+    import(row(1, 'old'), '--missing --token-file ' .. token, 7, 'must read the keys: this needs the role browse', 'nothing was imported')
   end)
 end)

@@ -1,7 +1,11 @@
 // The page's client. It stays with the node, or the proxy, that served the page. In the frame of dev's page, it follows the chosen node.
 // This file also knows whether the page is live, that is, whether what it shows is current.
 import { connect } from './client.js'
-import { storedToken } from './token.js'
+
+// Unlike a cookie, this storage is not shared with other ports. The path separates the clusters behind one proxy.
+export const LOGIN_KEY = `tidelock_operator ${new URL('.', location.href).pathname}`
+/** @type {{ token: string, clusterId: string } | null} The id keeps the token from a cluster that later has the same address. */
+export const login = JSON.parse(sessionStorage.getItem(LOGIN_KEY) ?? 'null')
 
 const NOT_ANSWERED = 'waiting for the node'
 
@@ -21,7 +25,7 @@ export function clientWith(token) {
     ?? new URL('.', location.href).href
   const key = `${address} ${token}`
   if (!clients.has(key))
-    clients.set(key, connect(address, { ...token && { token }, discover: false, onState: stateChanged }))
+    clients.set(key, connect(address, { ...token && { ...login, token }, discover: false, onState: stateChanged }))
   return /** @type {import('./client.js').Client} */ (clients.get(key))
 }
 
@@ -31,13 +35,13 @@ export const firstMount = frameElement?.getAttribute('data-mount')
 /** Orders services by name, after that first one. @type {(a: string, b: string) => number} */
 export const byMount = (a, b) => Number(b === firstMount) - Number(a === firstMount) || a.localeCompare(b)
 
-export let db = clientWith(storedToken())
+export let db = clientWith(login?.token)
 let knownState = db.state
 
 // The window gets the event `clientchange` when another node or another caller (act_as.js) is chosen.
 function followNode() {
   const previous = db
-  db = clientWith(storedToken())
+  db = clientWith(login?.token)
   dispatchEvent(new Event('clientchange'))
   if (db !== previous) connectionChanged(NOT_ANSWERED)
 }

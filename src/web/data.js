@@ -137,6 +137,8 @@ async function load(live) {
     const vars = hasVariables ? await readRows({ mount: map.mount, map: 'vars' }, { limit: VARIABLES_MAX }) : { rows: [] }
     if (request !== requests) return
     next = after
+    $('denied').hidden = true
+    $('browser').hidden = false
     const empty = after !== undefined ? 'The rows of this page have expired.' : map.count === 0 ? 'This map is empty.' : 'No rows match.'
     showVariables(map, vars)
     showTable(map, rows, declared, live)
@@ -165,6 +167,7 @@ function turnTo(wanted) {
 /** @param {MapInfo | undefined} map */
 function choose(map) {
   chosen = map
+  denied = false
   $('search').reset()
   for (const [name, button] of buttons) button.setAttribute('aria-pressed', `${name === `${map?.mount}.${map?.map}`}`)
   return turnTo([])
@@ -225,4 +228,4 @@ $('search').addEventListener('submit', (/** @type {Event} */ event) => event.pre
 $('first').addEventListener('click', () => turnTo([]))
 $('previous').addEventListener('click', () => turnTo(cursors.slice(0, -1)))
 $('next').addEventListener('click', () => next !== undefined && turnTo([...cursors, next]))
-$('token').addEventListener('click', () => askForToken({ message: 'Enter a token with the role admin.' }))
+$('token').addEventListener('click', () => askForToken({ message: 'Enter a token with the role browse or admin.' }))

@@ -44,6 +44,7 @@ function fitRows() {
 
 // The order is that of the Tab key, and of a narrow frame.
 $('content').replaceChildren($('deploy-error'), panel, $('problems'), $('services'), log)
+panel.firstElementChild?.append($('logout'))
 for (const { section } of tabs) new MutationObserver(showTabs).observe(section, { attributeFilter: ['hidden'] })
 for (const element of [$('data-table'), log]) new ResizeObserver(fitRows).observe(element)
 followDoubt(doubt => setText(stale, doubt && `Not live: ${doubt}`))

@@ -1,6 +1,6 @@
 // Starts the page. Every second each part gets what the node says of itself.
 import { showCluster, showSilence } from './cluster.js'
-import { db, setDoubt, STALE } from './connection.js'
+import { db, login, setDoubt, STALE } from './connection.js'
 import { showData } from './data.js'
 import { showDecisions } from './decisions.js'
 import { showDeployError } from './deploy_error.js'
@@ -9,7 +9,7 @@ import { showNotable } from './notable.js'
 import { showServices } from './services.js'
 import { showTasks } from './tasks.js'
 import { showTimers } from './timers.js'
-import { askForToken } from './token.js'
+import { askForToken, logOut } from './token.js'
 
 startEvents(document.getElementById('events'))
 // A build without clang has neither the lab nor its lessons.
@@ -29,6 +29,7 @@ async function show(status, membership, signal) {
 }
 
 function showFailure(refusal) {
+  if (refusal.code === 'WRONG_CLUSTER' && login) return logOut()
   setDoubt(refusal.code === 'DENIED' ? 'the node denies access' : 'the node does not answer')
   showSilence(refusal)
   if (refusal.code === 'DENIED') askForToken(refusal)

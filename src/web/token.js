@@ -1,13 +1,18 @@
-// Asks for a token where the node wants one. A cookie keeps it, which the pages below /files/ can use too.
-import { make } from './dom.js'
+// Logs in with a token where the node wants one, and logs out.
+import { clientWith, login, LOGIN_KEY } from './connection.js'
+import { make, setText } from './dom.js'
 
-const COOKIE = 'tidelock_token'
+export function logOut() {
+  sessionStorage.removeItem(LOGIN_KEY)
+  location.reload()
+}
 
-export const storedToken = () => document.cookie.match(`(?:^|; )${COOKIE}=([^;]+)`)?.[1]
-
-function remember(token) {
-  const secure = location.protocol === 'https:' ? '; Secure' : ''
-  document.cookie = `${COOKIE}=${token}; Path=${new URL('.', location).pathname}; SameSite=Strict${secure}`
+// The token is kept with the id of the cluster, which the node names even if it refuses a ping.
+async function logIn(token) {
+  const { cluster } = await clientWith(undefined).call('tidelock.ping').catch(refusal => refusal.data ?? Promise.reject(refusal))
+  if (/^0+$/.test(cluster)) throw new Error('The node is starting. Try again.')
+  sessionStorage.setItem(LOGIN_KEY, JSON.stringify({ token, clusterId: cluster }))
+  location.reload()
 }
 
 // Shows a form at the top of the page, with the reason why the node refuses.
@@ -15,12 +20,16 @@ export function askForToken(refusal) {
   const form = document.getElementById('token')
   if (form) return
   const field = make('input', { id: 'token-field', type: 'password', autocomplete: 'off', required: true, pattern: '[!-:<-~]+' })
+  const reason = make('small', { role: 'alert' }, refusal.message)
   const submit = event => {
     event.preventDefault()
-    remember(field.value.trim())
-    location.reload()
+    logIn(field.value.trim()).catch(error => setText(reason, error.message))
   }
   document.querySelector('header').after(make('form', { id: 'token', 'aria-label': 'Access', submit },
-    make('label', { for: field.id }, 'Token'), field, make('button', {}, 'Enter'), make('small', { role: 'alert' }, refusal.message)))
+    make('label', { for: field.id }, 'Token'), field, make('button', {}, 'Enter'), reason))
   field.focus()
 }
+
+Object.assign(document.getElementById('logout'), { hidden: !login, onclick: logOut })
+// The Back button may restore a page that was logged in before a logout.
+addEventListener('pageshow', event => event.persisted && login && location.reload())

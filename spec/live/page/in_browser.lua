@@ -136,6 +136,12 @@ return { name = 'seat', version = %d, commands = { take = { session = true, args
     assert.equal(0, code, said)
   end)
 
+  for _, browser in ipairs { 'Chromium', 'Firefox' } do
+    it('lets an operator browse and log out, and keeps the tokens of clusters apart, in ' .. browser, function()
+      require 'spec.live.page.logins'(browser)
+    end)
+  end
+
   it('lists tasks and flows, and retries, cancels and releases them', function()
     local p = P.new(1)
     finally(function() p:close() end)

@@ -32,6 +32,8 @@ await browser.step('the page works below a prefix', async () => {
 const guests = await browser.open(`https://127.0.0.1:${plain}/db/page/lab.html`)
 await browser.step('so do the lab and guests.html', async () => {
   await guests.until('document.querySelector("svg circle")')
+  assert.equal(await guests.run(`fetch('/db/v1/tidelock/tokens', { method: 'POST', body: '["anonymous","",{"guests":"write"},0]',
+    headers: { 'Content-Type': 'application/json', Authorization: 'Bearer ${token}' } }).then(answer => answer.status)`), 200)
   await guests.go(`https://127.0.0.1:${plain}/db/files/guests.html`)
   await guests.run('document.getElementById("name").value = "Ada"; document.getElementById("form").requestSubmit()')
   await guests.until('document.querySelector("li span")?.textContent === "Ada"')
@@ -41,7 +43,7 @@ await browser.step('so do the lab and guests.html', async () => {
 const member = await browser.open(`https://127.0.0.1:${two}/files/guests.html`)
 const QUERY = 'v1/kv/get?live&key=k'
 await browser.step('the page of another member authenticates by cookie, and in the address', async () => {
-  await member.run(`document.cookie = 'tidelock_token=${token}; Path=/v1; SameSite=Strict; Secure'`)
+  await member.run(`document.cookie = 'tidelock_token=${token}; Path=/; SameSite=Strict; Secure'`)
   await listen(member, 'cookie', `https://127.0.0.1:${one}/${QUERY}`, { withCredentials: true })
   await listen(member, 'address', `https://localhost:${one}/${QUERY}&tidelock_token=${token}`)
   await listen(member, 'none', `https://localhost:${one}/${QUERY}`)

@@ -33,7 +33,7 @@ await call('order', ODD)
 await call('tasks.pause', 'mail')
 
 await browser.step('a reader sees the pause of a whole task, but no groups', async () => {
-  await page.run(`document.cookie = "tidelock_token=${reader}"; location.reload()`)
+  await page.run(`sessionStorage.setItem('tidelock_operator /', '{"token":"${reader}"}'); location.reload()`)
   await shows(/groups of mail paused by an operator.*need the role deploy/)
   assert.doesNotMatch(await page.run('document.body.textContent'), /acme/)
 })

@@ -21,7 +21,7 @@ async function call(name, ...args) {
 const work = (action, ...args) => call(`charge.${action}`, ...args)
 
 await browser.step('a reader sees the counts, the hold, and which role it lacks', async () => {
-  await page.run(`document.cookie = "tidelock_token=${reader}"; location.reload()`)
+  await page.run(`sessionStorage.setItem('tidelock_operator /', '{"token":"${reader}"}'); location.reload()`)
   await shows(/Held after a restore.*all tasks 12 .*open flows 1 failed flows 1 .*need the role deploy/)
   assert.doesNotMatch(await page.run('document.body.textContent'), /example.com|shop._tasks/)
 })

@@ -27,7 +27,7 @@ await browser.step('with a token it shows the cluster and its services', async (
 }, page)
 
 await browser.step('a restricted token sees the counts of its service and no rows', async () => {
-  await page.until('/Rows and their history need the role admin/.test(document.body.innerText)')
+  await page.until('/Rows need the role browse/.test(document.body.innerText)')
   assert.equal(await page.run('document.getElementById("data-maps").textContent'), 'kv.rows 1')
   assert.doesNotMatch(await page.run('document.body.textContent'), /teal|bank/)
 }, page)
