@@ -138,7 +138,7 @@ local PAGE = [[
 <style>
   html { color-scheme: light dark }
   body { font: 1rem/1.6 system-ui, sans-serif; max-width: 30rem; margin: 2rem auto; padding: 0 1rem }
-  #error { color: light-dark(#c00, #f99) }
+  [role=alert] { color: light-dark(#c00, #f99) }
   #state:not(:empty) ~ ul { opacity: .5 }
 </style>
 <h1>NAME</h1>
@@ -152,6 +152,7 @@ local PAGE = [[
 <p id="error" role="alert"></p>
 <p id="waiting" role="status"></p>
 <ul></ul>
+<p id="list-error" role="alert"></p>
 
 <script type="module">
   import { connect } from '../client.js' // relative, so that it also works below a proxy's path
@@ -169,9 +170,7 @@ local PAGE = [[
 
   function showState(state, error) {
     document.querySelector('#state').textContent = state === 'connected' ? '' : 'Not connected, so this page may be out of date.'
-    if (error?.code !== 'DENIED') return
-    showUser(undefined, true)
-    document.querySelector('ul').replaceChildren()
+    if (error?.code === 'DENIED') showUser(undefined, true)
   }
 
   // The client finds the other nodes, and runs each command once, even across a failover. Each tab keeps its own login.
@@ -188,14 +187,14 @@ local PAGE = [[
   logInFromLink()
   addEventListener('hashchange', logInFromLink)
 
-  // The callback runs again whenever the result changes, in every open tab.
-  db.live('NAME.list', [], rows => {
+  function showList(rows, error) {
     const items = rows.map(row => Object.assign(document.createElement('li'), { textContent: `${row.name}: ${row.count}` }))
     document.querySelector('ul').replaceChildren(...items)
-  }, error => {
-    document.querySelector('ul').replaceChildren()
-    showError(error)
-  })
+    document.querySelector('#list-error').textContent = error?.message ?? ''
+  }
+
+  // A callback runs again whenever the result changes, in every open tab.
+  db.live('NAME.list', [], rows => showList(rows), error => showList([], error))
 
   let waiting = 0
   form.onsubmit = async event => {

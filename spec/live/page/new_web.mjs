@@ -47,6 +47,21 @@ await browser.step('the page refuses a link under another host name', async () =
   await shows(visitor, '#user', 'Not logged in.')
 })
 
+await browser.step("the list's error is shown exactly while the list fails", async () => {
+  const service = path.replace(/html$/, 'lua'), source = readFileSync(service, 'utf8')
+  writeFileSync(service, source.replace('return ctx.db.counts:list',
+    "if ctx.state.counts.apples then return ctx.fail('OFF', 'no list') end\n$&"))
+  await other.until('/no list/.test(document.body.innerText) && !document.querySelector("li")')
+  await click(other, 'add')
+  await shows(other, '#waiting', '')
+  assert.match(await other.run('document.body.innerText'), /no list/)
+  writeFileSync(service, source)
+  for (const page of [one, other]) {
+    await shows(page, 'li:last-child', 'apples: 2')
+    assert.doesNotMatch(await page.run('document.body.innerText'), /no list/)
+  }
+}, one)
+
 await browser.step('both windows reload when the page is saved', async () => {
   writeFileSync(path, readFileSync(path, 'utf8').replace('<h1>stock', '<h1>saved'))
   for (const page of [one, other]) await shows(page, 'h1', 'saved')

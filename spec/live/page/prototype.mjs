@@ -88,7 +88,7 @@ try {
   await says('#user', /open the new link/)
   await follow(fresh.link)
   await addApple(1)
-  await says('#error', /^$/)
+  for (const alert of ['#error', '#list-error']) await says(alert, /^$/)
 } finally {
   await browser.close()
 }
