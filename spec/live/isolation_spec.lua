@@ -55,6 +55,7 @@ describe('a cluster with a key', function()
     p:says(deploy .. ' --dry-run' .. narrow, 0, 'note: ', 'ctx.call in desk can reach no other service')
     p:says(deploy .. ' --dry-run' .. as('some', '--role desk=deploy --role kv=write --role vault=read'), 0, 'only kv, queries of vault;')
     p:says(deploy .. ' --dry-run' .. as('reader', '--role desk=deploy --role read'), 0, 'only queries of all services;')
+    p:says(deploy .. ' --dry-run' .. as('browser', '--role desk=deploy --role desk=browse --role vault=browse'), 0, 'only queries of vault;')
     for _, unlimited in ipairs { key, as('wide', '--role desk=deploy --role write') } do
       assert.falsy(p:says(deploy .. ' --dry-run' .. unlimited, 0):find('ctx.call', 1, true))
     end
