@@ -4,8 +4,16 @@ import { connect } from './client.js'
 
 // Unlike a cookie, this storage is not shared with other ports. The path separates the clusters behind one proxy.
 export const LOGIN_KEY = `tidelock_operator ${new URL('.', location.href).pathname}`
-/** @type {{ token: string, clusterId: string } | null} The id keeps the token from a cluster that later has the same address. */
-export const login = JSON.parse(sessionStorage.getItem(LOGIN_KEY) ?? 'null')
+export const login = storedLogin()
+
+/** @returns {{ token: string, clusterId: string } | null} The id keeps the token from a cluster that later has the same address. */
+function storedLogin() {
+  try {
+    return JSON.parse(sessionStorage.getItem(LOGIN_KEY) ?? 'null')
+  } catch {
+    return null // a browser that blocks cookies refuses the storage too
+  }
+}
 
 const NOT_ANSWERED = 'waiting for the node'
 

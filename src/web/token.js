@@ -11,7 +11,11 @@ export function logOut() {
 async function logIn(token) {
   const { cluster } = await clientWith(undefined).call('tidelock.ping').catch(refusal => refusal.data ?? Promise.reject(refusal))
   if (/^0+$/.test(cluster)) throw new Error('The node is starting. Try again.')
-  sessionStorage.setItem(LOGIN_KEY, JSON.stringify({ token, clusterId: cluster }))
+  try {
+    sessionStorage.setItem(LOGIN_KEY, JSON.stringify({ token, clusterId: cluster }))
+  } catch {
+    throw new Error('The browser does not let this page keep a token. In its settings for this site, allow it to store data.')
+  }
   location.reload()
 }
 

@@ -73,6 +73,16 @@ try {
   await shows(/sand/)
   assert.equal(await page.run(`document.getElementById('logout').hidden`), true)
   assert.equal(await refusedTokens(), '0')
+
+  if (page.send) { // Chromium refuses the storage in this way if its user blocks cookies
+    const source = "Object.defineProperty(window, 'sessionStorage', { get() { throw new DOMException('Access is denied') } })"
+    await page.send('Page.addScriptToEvaluateOnNewDocument', { source })
+    await page.go(second)
+    await enter(ofSecond)
+    await shows(/allow it to store data/)
+    await page.go(first)
+    await shows(/sand/)
+  }
 } finally {
   await browser.close()
 }
