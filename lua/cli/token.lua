@@ -39,7 +39,7 @@ local function roles_of(words, cli)
   for _, word in ipairs(words or {}) do
     local mount, role = word:match('^([a-z][a-z0-9_]*)=(%l+)$')
     if not mount then mount, role = word:match('^([a-z][a-z0-9_]*%.[%w_*]+)=(work)$') end
-    mount, role = mount or '*', role or word
+    mount, role = (mount or '*'):gsub('%.%*$', ''), role or word -- MOUNT.*=work means MOUNT=work
     if not ROLES[role] and not APART[role] then
       cli.stop(2, '--role ', word, ': write read, write, deploy, browse, admin or backup, MOUNT=read for one service, '
         .. 'or MOUNT.TASK=work for a worker')

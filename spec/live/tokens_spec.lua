@@ -98,6 +98,7 @@ describe('a token', function()
       p:says(("token add '%s' --role read%s"):format(name, key), 2, 'a name has 1 to 64 of the characters a-z A-Z 0-9 . _ - @ +')
     end
     p:says('token add typo --role write --role kv=read' .. key, 2, 'kv=read would restrict nothing')
+    p:says("token add typo --role kv=write --role kv=browse --role 'kv.*=work'" .. key, 2, 'only in two tokens')
     p:says('token add typo --role nothere=write --role read' .. key, 0, 'no service runs as nothere')
     assert.falsy(p:says('token add good --role kv=read --days 1' .. key, 0):find 'no service')
     p:says(('run %s %d %s'):format(p:write('ended.lua', [[
