@@ -169,7 +169,7 @@ await step('finds an option', async () => {
   await follow('Demos', 'demos/index.html')
   await search('local tzdata')
   await follow('tidelock deploy › --local-tzdata', 'commands/deploy.html#--local-tzdata')
-  await says(':target + dd', /warn/)
+  await says(':target + dd', /rules of time zones/)
 })
 
 await step('finds each option by its name and its command', async () => {
