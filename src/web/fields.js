@@ -14,7 +14,8 @@ function hintOf(arg) {
   if (arg.hint) return arg.hint
   const kind = arg.list ? 'list in JSON' : arg.rest ? 'several, or a list in JSON' : KINDS[arg.type]
   const fields = arg.fields?.map(one => one.optional || one.default !== undefined ? `[${one.name}]` : one.name).join(' ')
-  return [fields ? `${kind} with ${fields}` : kind, boundsOf(arg), arg.optional && arg.default === undefined && 'optional'].filter(Boolean).join(', ')
+  return [fields ? `${kind} with ${fields}` : kind, boundsOf(arg), arg.optional && arg.default === undefined && 'optional']
+    .filter(Boolean).join(', ')
 }
 
 function inputFor(arg) {
