@@ -248,7 +248,7 @@ async function open() {
 
 // --- a free play across a reload ---
 
-// A browser may refuse the storage, or have no room. A reload then begins anew.
+// A browser may refuse the storage, or have no room. A reload then starts a new play.
 function withStorage(use) {
   try {
     return use(sessionStorage)
