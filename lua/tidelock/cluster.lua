@@ -228,7 +228,8 @@ local function ask(self, options, verb, name, ...)
   local command = options.again
   local unchecked = verb == 'query' and options.read == 'stale' or command and command.may_have_run
   local call = (unchecked and self.calls.describe or self.calls.began)(self.calls, c.name, name, ...)
-  local request = call_lines.began(self, call, options, verb == 'query')
+  call.is_query = verb == 'query'
+  local request = call_lines.began(self, call, options, call.is_query)
   local value, err, index
   if options.session and verb == 'call' then
     value, err, index = options.session:call_by(c, name, ...)

@@ -364,10 +364,17 @@ end)
 
 describe('check_history', function()
   it('raises what nothing explains, and does not judge nothing', function()
-    fails("c:call('kv.set', 'a', 1) c:call('kv.del', 'a') c:query('kv.get', 'a') "
-      .. "c:check_history { ['kv.set'] = function(k, v) return 'put', k, v end, ['kv.get'] = function(k) return 'get', k end }",
-      'NOT linearizable: key a')
+    fails([[c:call('kv.set', 'a', 1) c:call('kv.del', 'a') c:query('kv.get', 'a')
+      c:query('kv.count') c:call('kv.cas', 'a', 1, 2) -- a query and a refused command change nothing
+      c:check_history { ['kv.set'] = function(k, v) return 'put', k, v end, ['kv.get'] = function(k) return 'get', k end,
+        ['kv.del'] = function() end }]], 'what the clients saw: NOT linearizable: key a')
     fails('c:check_history()', 'none of the calls is one that it knows')
+  end)
+
+  it('gives no verdict that a command without a mapping may have caused', function()
+    fails("c:call('kv.set', 'a', 1) c:call('kv.incr', 'a') c:query('kv.get', 'a') c:check_history()",
+      'cannot judge key a, because it has no mapping for kv.incr')
+    gives("c:call('kv.set', 'a', 1) c:call('kv.incr', 'b') c:query('kv.get', 'a') print((c:check_history()))", 'linearizable\n')
   end)
 
   it('is not misled by a script that changes a table after a call', function()

@@ -4,6 +4,7 @@
 -- its values; or nil to ignore the call:
 --   { ['kv.set'] = function(key, value) return 'put', key, value end, ... }
 local history, wire = require 'tidelock.history', require 'tidelock.wire'
+local sorted = require 'internal.names'.sorted
 
 local calls = {}
 calls.__index = calls
@@ -77,12 +78,13 @@ local function write_end(h, op, kind, one)
   return h:ended(op, value, one.err)
 end
 
--- Returns the calls that the mapping knows as a lin1 text, and their number.
+-- Returns the calls that the mapping knows as a lin1 text, their number, and the set of the other commands that may have run.
 function calls:text(mapping)
   mapping = mapping or kv
   if self.full then error(('check_history: more than %d calls were made'):format(CALLS_MAX), 0) end
-  local events, at = {}, 0
+  local events, at, unmapped = {}, 0, {}
   for i, one in ipairs(self.list) do
+    if not (mapping[one.name] or one.is_query or one.err and one.err.definite) then unmapped[one.name] = true end
     if mapping[one.name] and not is_senseless(one) then
       events[#events + 1] = { at = one.began, order = i, one = one }
       if one.ended then events[#events + 1] = { at = one.ended, order = i + CALLS_MAX, one = one, is_end = true } end
@@ -104,21 +106,25 @@ function calls:text(mapping)
       else one.kind = nil end
     elseif one.kind then write_end(h, one.op, one.kind, one) end
   end
-  return h:text(), count
+  return h:text(), count, unmapped
 end
 
 -- Returns 'linearizable' or 'unknown' (too hard to decide), and the checker's report. Raises an error with the reason if the calls are not
 -- linearizable.
 function calls:check(mapping, seconds)
-  local text, count = self:text(mapping)
+  local text, count, unmapped = self:text(mapping)
   if count == 0 then
     error('check_history: none of the calls is one that it knows; give it a mapping, like '
       .. "{ ['kv.set'] = function(key, value) return 'put', key, value end }", 0)
   end
   local report, why = history.check(text, seconds)
   if not report then error('check_history: ' .. why, 0) end
-  if report.verdict == 'NOT linearizable' then error(history.explain('what the clients saw', report), 0) end
-  return report.verdict, report
+  if report.verdict ~= 'NOT linearizable' then return report.verdict, report end
+  local explanation = history.explain('what the clients saw', report)
+  if not next(unmapped) then error(explanation, 0) end
+  error(('check_history: cannot judge key %s, because it has no mapping for %s, which may have changed that key. Pass a mapping of all '
+    .. 'commands, with a function that returns nothing for one that changes no checked key (tidelock help scripts). It could not explain:%s')
+    :format(report.key, table.concat(sorted(unmapped), ', '), explanation:match '\n.*'), 0)
 end
 
 return calls
