@@ -114,9 +114,12 @@ local function open(options, prepared)
   local links, why = link_delays.new(how, mode)
   self.links, self.zones = links or error('cluster: ' .. why, 2), node_facts.zones(how)
   self.back = require(mode == 'sim' and 'tools.cluster.sim' or 'tools.cluster.live').open(self, how)
+  if next(self.links.latency) and self.back.no_link_faults then
+    self.back:close()
+    error('cluster: latency: ' .. self.back.no_link_faults, 2)
+  end
   running[#running + 1] = self
   self.links:apply(self.back)
-  if next(self.links.latency) then faults.have_no_effect(self, 'the delays of the option latency') end
   known.note_ignored(options, mode, self.back.warn)
   self.list, self.dir, self.to, self.seed = self.back.list, self.back.dir, self.back.to, self.back.seed
   self.calls = calls.new(function() return self:time() end)
@@ -460,13 +463,10 @@ function cluster:time() return self.back.now() - self.started end
 function cluster:happened(kind, id, text, step)
   if not self.started then return end -- the first start of all nodes is not recorded
   text = text or ('%s node %d'):format(kind, id)
-  local no_effect = self.had_no_effect or nil
-  if no_effect then text = text .. ' (no effect on encrypted links)' end
-  self.had_no_effect = nil
   local acted_at = self.acted_at -- see tools/cluster/live.lua
   self.acted_at = nil
   if self.back.tell then self.back:tell(kind, text, id) end
-  self.recording:add('script', { what = kind, node = id, text = text, by_hand = self.by_hand or nil, no_effect = no_effect,
+  self.recording:add('script', { what = kind, node = id, text = text, by_hand = self.by_hand or nil,
     focus = step and step.focus, speed = step and step.speed }, acted_at)
   faults.record(self, acted_at)
   if not self.cuts_changed then return end
@@ -595,7 +595,6 @@ end
 local function cut(self, from, to, on)
   local name = from.id * 100 + to.id
   if (self.cuts[name] ~= nil) == on then return true end
-  if faults.have_no_effect(self, 'cuts') then return true end
   local done, why = self.back:cut(from, to, on)
   if done then self.cuts[name], self.cuts_changed = on and { from, to } or nil, true end
   return done, why
@@ -664,8 +663,7 @@ function cluster:reconnect(a, b) set_links(self, 'reconnect', a, b) end
 function cluster:lose(share)
   local all = type(share) == 'table' and share or { lost = share }
   must('lose', self.back:lose(all.lost or 0, all.doubled or 0, all.overtaken or 0))
-  local is_fault = math.max(all.lost or 0, all.doubled or 0, all.overtaken or 0) > 0
-  self.losing = is_fault and not faults.have_no_effect(self, 'losses')
+  self.losing = math.max(all.lost or 0, all.doubled or 0, all.overtaken or 0) > 0
   faults.mark(self, 'lossy network', nil, self.losing and (all.lost or 0) ~= 0 and { share = all.lost })
   self:happened('lose', nil, ('messages between nodes: %g lost, %g doubled, %g overtaken'):format(all.lost or 0, all.doubled or 0,
     all.overtaken or 0))
@@ -678,7 +676,6 @@ function cluster:slow(which, how)
     local function place(given) return type(given) == 'table' and pick(self, given, 3).id or given end
     local from, to = place(which.from), place(which.to)
     must('slow', self.links:slow(self.back, from, to, which.links))
-    faults.have_no_effect(self, 'delays of single links')
     self:happened('slow', nil, ('links from %s to %s take up to %s'):format(from or 'any node', to or 'any node', duration_text(which.links)))
   elseif type(which) == 'table' and which.links then
     must('slow', self.back:slow(nil, { links = which.links }))
@@ -696,7 +693,6 @@ function cluster:slow(which, how)
     if how.links then
       must('slow', self.links:slow(self.back, one.id, nil, how.links))
       self.links:slow(self.back, nil, one.id, how.links)
-      faults.have_no_effect(self, 'delays of single links')
     end
     self:happened('slow', one.id)
   end

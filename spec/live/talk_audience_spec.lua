@@ -11,35 +11,30 @@ describe('a talk with a key', function()
     assert.equal(0, status, said)
   end)
 
-  it('warns once of each fault that it cannot cause on encrypted links, and draws none', function()
+  it('refuses each fault that it cannot cause on encrypted links, and draws none', function()
     local p = P.new(0)
     finally(function() p:close() end)
     p:says('key new ' .. p:path 'key', 0)
     local status, said = p:run(('run %s %s'):format(p:write('talk.lua', [[
-      local c = require 'tidelock.cluster' { machine = 'examples/kv.lua', flags = { '--key', arg[1] }, latency = { { 1, 2, 5 } } }
-      assert(c:call('kv.set', 'a', 1))
-      local arguments = { cut = { 1, 2 }, partition = { { 1 }, 'rest' }, ['lossy network'] = { 0.5 },
-        ['slow link'] = { 1, { links = 5 } }, ['slow network'] = { { links = 5 } } }
-      local drawn, action
-      c.recording:follow(function(line)
-        drawn = drawn or (line.cut or line.marks or {})[1] ~= nil
-        action = line.kind == 'script' and line or action
-      end)
-      local simulated = { ['slow script'] = true, ['slow disk'] = true, ['slow snapshots'] = true, ['disk full'] = true }
-      for _, row in ipairs(require 'tools.cluster.faults'.rows) do
-        if (row.undo == 'heal' or row.undo == 'reconnect') and not simulated[row.mark] then
-          c:heal()
-          drawn = false
-          c[row.method](c, unpack(arguments[row.method] or arguments[row.mark]))
-          assert(drawn == (row.mark == 'slow network'), row.mark)
-          assert(drawn == not action.text:find 'no effect', action.text)
-          assert(drawn == not action.no_effect, action.text)
-        end
+      local function refuses(...)
+        local ok, why = pcall(...)
+        assert(not ok and why:find 'the links between the nodes are encrypted; kill or pause', why or 'it was not refused')
       end
-      c.by_hand = true
-      assert(not pcall(require 'tools.cluster.controls'.cut, c, { a = 1, b = 2 }))
-      c:heal()]]), p:path 'key'), ('TIDELOCK_CLUSTER_KEY=%s '):format(p:path 'key'))
+      local cluster, flags = require 'tidelock.cluster', { '--key', arg[1] }
+      local c = cluster { machine = 'examples/kv.lua', flags = flags }
+      refuses(c.partition, c, { 1 }, 'rest')
+      refuses(c.cut, c, 1, 2)
+      refuses(c.lose, c, 0.5)
+      refuses(c.slow, c, 1, { links = 5 })
+      refuses(c.slow, c, { from = 1, links = 5 })
+      refuses(cluster, { machine = 'examples/kv.lua', flags = flags, latency = { { 1, 2, 5 } } })
+      c:reconnect(1, 2) c:lose(0) c:slow(1, { links = 0 })
+      local drawn
+      c.recording:follow(function(line) drawn = drawn or (line.cut or line.marks or {})[1] end)
+      assert(not drawn)
+      c:slow { links = 5 }
+      c:heal()
+      assert(c:call('kv.set', 'a', 1))]]), p:path 'key'), ('TIDELOCK_CLUSTER_KEY=%s '):format(p:path 'key'))
     assert.equal(0, status, said)
-    assert.equal(4, select(2, said:gsub('warning: [^\n]*the links between the nodes are encrypted', '')), said)
   end)
 end)

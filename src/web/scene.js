@@ -314,7 +314,6 @@ export class Scene {
       if (line.speed > 0) this.speeds.push(line.speed)
       if (!this.hasPrompts) this.nextRound()
     }
-    if (line.no_effect) return this.list(line, 'no-effect', text)
     const repairs = line.what === 'campaign' || REPAIRS.includes(line.what === 'worker' ? text.split(' ')[0] : line.what)
     const sort = line.what === 'step' ? 'step' : repairs ? 'change' : 'fault'
     this.mark(line, sort, line.by_hand ? `${text} (by hand)` : text, repairs ? 'repair' : sort)

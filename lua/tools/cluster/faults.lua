@@ -81,21 +81,6 @@ function faults.steered()
   return methods
 end
 
---- Returns true if the links are encrypted, so the proxy sees neither senders nor frames. A click is then refused. A script only gets a
---- warning, so that the same script runs with and without a key.
----@param c table
----@param sort string the faults, in the plural
----@return boolean
-function faults.have_no_effect(c, sort)
-  if not c.back.is_encrypted then return false end
-  local why = 'the links between the nodes are encrypted; kill or pause a node instead, or start the nodes without a key'
-  if c.by_hand then error(why, 0) end
-  if not c.back.warned[sort] then c.back.warn(('warning: %s have no effect, because %s\n'):format(sort, why)) end
-  c.back.warned[sort] = true
-  c.had_no_effect = c.started ~= nil -- for the next cluster:happened
-  return true
-end
-
 --- Sets or removes a mark. The next cluster:happened records it.
 ---@param c table
 ---@param mark string of a row
@@ -152,7 +137,7 @@ function faults.record(c, at)
     end
     for to = 1, #c.list do
       local ms = c.links.slowed[id * 100 + to] or 0
-      if ms > 0 and not c.back.is_encrypted then marks[#marks + 1] = { mark = 'slow link', from = id, to = to, ms = ms } end
+      if ms > 0 then marks[#marks + 1] = { mark = 'slow link', from = id, to = to, ms = ms } end
     end
   end
   local text = marks[1] and c.recording.encode { marks = marks }

@@ -55,7 +55,7 @@ end
 ---@return boolean done
 ---@return string? why
 function links:slow(back, from, to, ms)
-  local why = set(self, self.slowed, from, to, ms)
+  local why = ms ~= 0 and back.no_link_faults or set(self, self.slowed, from, to, ms)
   if not why then self:apply(back) end
   return not why, why
 end

@@ -301,7 +301,8 @@ function live.open(cluster, options)
     end
     self.proxy = got
     local words = ' ' .. table.concat(flags, ' ') .. ' '
-    self.is_encrypted = (words:find ' %-%-key[ =]' or words:find ' %-%-tls%-ca[ =]') ~= nil
+    self.no_link_faults = (words:find ' %-%-key[ =]' or words:find ' %-%-tls%-ca[ =]') -- the proxy sees neither senders nor frames
+      and 'the links between the nodes are encrypted; kill or pause a node instead, or start the nodes without --key and --tls-ca'
     allow_pages(flags, self.list)
   end
   opened[self] = true
@@ -416,8 +417,15 @@ local function order(self, ...)
   return true
 end
 
-function live:cut(from, to, on) return order(self, 'cut %d %d %s', from.id, to.id, on and 'on' or 'off') end
-function live:lose(...) return order(self, 'lose %g %g %g', ...) end
+function live:cut(from, to, on)
+  if self.no_link_faults then return nil, self.no_link_faults end
+  return order(self, 'cut %d %d %s', from.id, to.id, on and 'on' or 'off')
+end
+
+function live:lose(...)
+  if self.no_link_faults and math.max(...) > 0 then return nil, self.no_link_faults end
+  return order(self, 'lose %g %g %g', ...)
+end
 
 -- Can only slow down links.
 function live:slow(of, how)

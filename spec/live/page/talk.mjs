@@ -246,8 +246,7 @@ await step('prefers calls to a heartbeat', async () => {
   }
 })
 
-await step('draws no fault without effect, and names the active cluster', async () => {
-  assert.deepEqual(await drawLines({ kind: 'script', what: 'cut', text: 'cut 1 2', no_effect: true }), [])
+await step('names the active cluster', async () => {
   await drawLines({ kind: 'state', node: 1, role: 'leader', term: 2 }, { kind: 'cluster', cluster: 2, nodes: 3, title: 'West' },
     { kind: 'script', cluster: 2, what: 'kill', text: 'kill node 1' })
   assert.deepEqual(await texts('#caption'), ['West: No node leads'])

@@ -15,7 +15,8 @@ refuses('the token reader', client.new(nil, { token = token, insecure = true }))
 refuses('the token reader', client.new '127.0.0.1:7301')
 refuses(arg[1] == 'rock' and 'the token reader' or 'without TLS', -- the binary does not call `connect`
   client.new(nil, { token = token, connect = function(host, port) return require 'socket'.connect(host, port) end }))
-assert(not select(2, client.new(nil, { token = nil }):call('kv.set', 'a', 1)), 'a client with options has taken TIDELOCK_TOKEN')
+local made, why = pcall(client.new, nil, { token = nil }) -- without a token, this node would let it write
+assert(not made and why:find 'TIDELOCK_TOKEN is set', 'a client with options has taken or ignored TIDELOCK_TOKEN')
 
 for insecure, addresses in pairs { [false] = 1, [true] = 2 } do
   local c = client.new('127.0.0.1:7301', { token = token, discover = true, insecure = insecure })
