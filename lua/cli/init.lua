@@ -101,7 +101,7 @@ end
 function init.run(options, rest, cli)
   if rest[1] then cli.stop(2, 'init founds a cluster, and takes only options, such as --to; tidelock new makes a project') end
   local given = call.addresses(options)
-  client.token = nil -- an empty node knows no token, and one would take the place of the key
+  client.token = false -- an empty node knows no token, and one would take the place of the key
   local deadline = sys.now() + (cli.number(options, 'timeout', 1, 86400000) or DEFAULT_MS) / 1000
   local is_new, formed_before, said, err
   repeat

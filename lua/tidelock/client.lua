@@ -96,7 +96,7 @@ end
 
 function client:unwatch() self:close() end
 
--- A command sets these for all its clients: the token of those that name none, and the option `insecure`.
+-- A command sets these for all its clients: the token of those that name none (false: they need none), and the option `insecure`.
 client.token, client.insecure = nil, nil
 
 -- Returns TIDELOCK_TOKEN; nil: it is not set, or empty.
@@ -189,7 +189,11 @@ function client.new(addresses, options)
   if token == false or type(token) == 'string' and not token:find '%S' then
     error('client.new: token is empty; give a token, or omit the option', 2)
   end
-  return make(addresses, options or {}, token or client.token or not options and client.given_token())
+  token = token or client.token
+  if token == nil and options and not options.key and client.given_token() then -- without the token, it might have more rights
+    error("client.new: TIDELOCK_TOKEN is set, but the options have no token; add token = os.getenv 'TIDELOCK_TOKEN', or unset the variable", 2)
+  end
+  return make(addresses, options or {}, token or not options and client.given_token())
 end
 
 --- Makes a client that acts for a visitor: it has this token, and none of the program's own credentials.
