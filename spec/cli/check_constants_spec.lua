@@ -245,6 +245,39 @@ describe('a constant that arrives as a copy', function()
     end)
   end
 
+  -- Checks a service that passes `sent` to a timer with this body, on line 4.
+  local function with_timer(sent, body)
+    return check('', service("local KINDS = { sword = { name = 'sword' }, arrow = { name = 'arrow' } } M.constants = { KINDS = KINDS }\n"
+      .. "local PRICES = { [KINDS.sword] = 5 } M.timers = {} function M.timers.t(ctx, _, kind)\n" .. body .. '\nend',
+      ("local name = ctx.now > 5 and 'sword' or 'arrow' ctx.after(0, 't', 1, %s)"):format(sent)))
+  end
+
+  for _, case in ipairs {
+    { 'KINDS.sword', 'ctx.state.rows.a = kind == KINDS.sword' },
+    { 'KINDS.arrow', 'if KINDS.sword ~= kind then ctx.state.rows.a = 1 elseif kind == KINDS.arrow then ctx.state.rows.a = 2 end' },
+    { 'KINDS.sword', 'ctx.state.rows.a = PRICES[kind]' },
+  } do
+    it('is a finding if a timer needs its identity: ' .. case[2], function()
+      local status, said = with_timer(unpack(case))
+      assert.equal(1, status, said)
+      assert.matches("^m.lua:4: 'kind' is a copy of the table that the timer was given, [^\n]*; pass its key", said)
+    end)
+  end
+
+  for _, case in ipairs {
+    { 'KINDS.sword', "ctx.state.rows.a = kind == KINDS.sword or kind.name == 'sword'" },
+    { 'KINDS.sword', 'kind = KINDS[kind.name] ctx.state.rows.a = kind == KINDS.sword' },
+    { 'KINDS.sword', 'ctx.state.rows.a = PRICES[kind] or #kind.name' },
+    { 'KINDS.arrow', 'ctx.state.rows.a = kind == KINDS.sword' },
+    { 'KINDS[name].name', 'ctx.state.rows.a = kind == KINDS.sword or kind == KINDS.sword.name' },
+    { 'name', 'ctx.state.rows.a = KINDS[kind] == KINDS.sword' },
+  } do
+    it(('is no finding if the timer works with %s: %s'):format(unpack(case)), function()
+      local status, said = with_timer(unpack(case))
+      assert.equal(0, status, said)
+    end)
+  end
+
   it('is a note in specs, which changes no state and no charge', function()
     checker.write('m.lua', (service(top, "ctx.after(1, 't', VALUE) ctx.task('job', VALUE)"):gsub('VALUE', 'Status.late')))
     local script = checker.write('m_spec.lua', ([[it('runs', function()

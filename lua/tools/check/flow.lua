@@ -35,6 +35,7 @@ local any, known, holds = value.any, value.known, module_of.holds
 ---@field calls table<string, true> the names that it may give to ctx.call; '?': one that is computed
 ---@field writes table<any, true> the tables and variables of the module that it may change
 ---@field library_writes lint.finding[] the writes to the module that it may make in third-party code
+---@field identities? { register: integer, line: integer, keys: table }[] where it tests whether a register holds one of these keys
 
 local function file_of(f) return debug.getinfo(f, 'S').source:sub(2) end
 
@@ -112,6 +113,12 @@ end
 -- Reports a test of a variable with the result of `put`, which is always nil. Expressions like `put(...) or true` are intended.
 function walk:ask(at, one, register)
   if one == value.nothing and bytecode.variable(self.code, register, at) then self:say(at, one.why) end
+end
+
+-- Records that a register is compared with a table of the module, or is looked up in one. A metatable may go by its contents instead.
+function walk:note_identity(at, register, other, is_key)
+  if not self.final or other.kind ~= 'known' or type(other.is) ~= 'table' or getmetatable(other.is) then return end
+  table.insert(self.result.identities, { register = register, line = self.code.lines[at], keys = is_key and other.is or { [other.is] = true } })
 end
 
 local function name_of_key(key)
@@ -379,6 +386,7 @@ function walk:call_host(at, f, args, open, sure)
     local name = args[1] and value.is(args[1])
     self.result.calls[type(name) == 'string' and name or '?'] = true
   end
+  if self.final and f.what == 'function' and (f.name == 'after' or f.name == 'at') then table.insert(self.run.armed, args) end
   if self.final then flow_object.note_signals(self.run, f, args, self.code.file, self.code.lines[at] or 0) end
   if f.what == 'method' and host.method(f.name).stores then self:note_put(at, args[1], args[3], f.name == 'patch') end
   local mistake = f.what == 'method' and f.name == 'patch' and patch.mistake(self.run.module, self.code.file, self.code.lines[at] or 0)
@@ -565,7 +573,8 @@ function flow.call(run, f, args, open, depth)
   end
   run.results[key] = unseen -- for recursive calls
   local self = setmetatable({ run = run, code = code, upvalues = upvalues, states = { {} }, depth = depth, shared = changed_inside(code),
-    args = args, result = { open = false, reports = {}, made = {}, writes = {}, library_writes = {}, calls = {}, file = code.file } }, walk)
+    args = args, result = { open = false, reports = {}, made = {}, writes = {}, library_writes = {}, calls = {}, identities = {},
+      file = code.file } }, walk)
   for i = 0, code.params - 1 do
     self.states[1][i] = args[i + 1] or (open and any or value.missing 'this argument is never given; give it, or leave it out')
     if self.shared[i] then self.states[1][i] = any end

@@ -145,6 +145,10 @@ end
 local function run_test(walk, state, i, at)
   if ordered[i.op] then check_order(walk, state, i, at) end
   if truths[i.op] then walk:ask(at, get(state, i.d), i.d) end
+  if i.op == 'ISEQV' or i.op == 'ISNEV' then
+    walk:note_identity(at, i.a, get(state, i.d))
+    walk:note_identity(at, i.d, get(state, i.a))
+  end
   local holds, fails = {}, {}
   if tests[i.op] then holds, fails = tests[i.op](i, walk, state) end
   local ways = {}
@@ -296,7 +300,11 @@ local function read(walk, state, i, at, key)
   set(walk, state, i.a, walk:index(at, object, key, i.b))
 end
 
-function ops.TGETV(walk, state, i, at) read(walk, state, i, at, get(state, i.c)) end
+function ops.TGETV(walk, state, i, at)
+  walk:note_identity(at, i.c, get(state, i.b), true)
+  read(walk, state, i, at, get(state, i.c))
+end
+
 function ops.TGETS(walk, state, i, at) read(walk, state, i, at, known(walk.code.constants[i.c])) end
 function ops.TGETB(walk, state, i, at) read(walk, state, i, at, known(i.c)) end
 ops.TGETR = ops.TGETV

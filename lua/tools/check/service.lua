@@ -142,15 +142,15 @@ local SHIFTED = {
   { where = '^tasks%..*%.done$', position = 3, name = 'err', parameters = 'ctx, input, result, err' },
 }
 
--- True if a function mentions a name again after declaring it.
-local function is_used(is, info, name)
+-- Returns how often a function mentions a name after declaring it.
+local function count_uses(is, info, name)
   local tokenize = require 'tools.native.tokens' -- loaded late, as in tools/check/redefined.lua
   local count, tokens, lines = 0, tokenize(is.sources[info.source:sub(2)] or '')
   for at, token in ipairs(tokens) do
     local is_inside = lines[at] >= info.linedefined and lines[at] <= info.lastlinedefined
     if is_inside and token == name and tokens[at - 1] ~= '.' then count = count + 1 end
   end
-  return count > 1
+  return count - 1
 end
 
 -- Returns the finding for a callback that lacks a parameter, and uses the one that has moved into its place; nil: there is none.
@@ -161,9 +161,29 @@ local function look_at_parameters(is, entry)
   local info = debug.getinfo(entry.run, 'Su')
   for _, one in ipairs(SHIFTED) do
     local is_shifted = entry.where:find(one.where) and info.nparams < 4 and debug.getlocal(entry.run, one.position) == one.name
-    if is_shifted and is_used(is, info, one.name) then
+    if is_shifted and count_uses(is, info, one.name) > 0 then
       return at_definition({ file = info.source:sub(2), line = info.linedefined },
         ("%s lacks a parameter, so '%s' gets another value; write function(%s)"):format(entry.where, one.name, one.parameters))
+    end
+  end
+end
+
+-- Returns the finding for a timer that is passed a table of the module, and only tests whether its copy is that table; nil: there is none.
+-- A timer that does anything else with the copy may recognize it by its contents, so that remains a note of the trial.
+---@param is lint.module
+---@param args lint.value[] of ctx.after or ctx.at
+---@param followed table<string, { run: function, result: lint.result }>
+---@return lint.finding?
+local function look_at_copies(is, args, followed)
+  local timer = followed['timers.' .. tostring(args[2] and value.is(args[2]))]
+  for i = 3, timer and not is.third_party[timer.result.file] and #args or 0 do
+    local name, sent, tests, line = debug.getlocal(timer.run, i - 1), value.is(args[i]), 0, nil
+    for _, test in ipairs(name and type(sent) == 'table' and timer.result.identities or {}) do
+      if test.register == i - 2 then tests, line = tests + 1, line or test.keys[sent] and test.line end
+    end
+    if line and count_uses(is, debug.getinfo(timer.run, 'S'), name) == tests then
+      return at_definition({ file = timer.result.file, line = line },
+        ("'%s' is a copy of the table that the timer was given, so it never equals that table; pass its key instead"):format(name))
     end
   end
 end
@@ -188,7 +208,7 @@ local function new_run(is)
   for _, one in pairs(is.env.package.loaded) do required[one] = true end
   return { module = is, names = setmetatable({}, { __index = is.standard }), codes = {}, foreign = {}, results = {}, called = {}, ways = {},
     work = 0, stored = stored.new(), assigned = variables.assigned(is), required = required, notes = {}, sent = {}, awaited = {},
-    works = {} }
+    works = {}, armed = {} }
 end
 
 --- True if a function may work with numbers and texts as its arguments, so that made-up ones say something about it.
@@ -210,7 +230,7 @@ end
 ---@return lint.finding[] by file and line; its field `notes` lists what may be intended
 ---@return boolean whole false: it was too large to check completely
 function service.look(is)
-  local found, seen, made, run = {}, {}, {}, new_run(is)
+  local found, seen, made, followed, run = {}, {}, {}, {}, new_run(is)
   local function take(result, more)
     for _, report in ipairs(result.reports) do
       if not seen[report.key] and not service.is_excused(is, report) then
@@ -223,6 +243,7 @@ function service.look(is)
   end
   for _, entry in ipairs(entries(is)) do
     local result = flow.call(run, value.known(entry.run), entry.args, entry.open, 0)
+    followed[entry.where] = { run = entry.run, result = result }
     is.callees[entry.where] = result.calls
     is.library_writes[entry.where] = result.library_writes
     is.writers[entry.where] = next(result.writes) ~= nil
@@ -252,6 +273,7 @@ function service.look(is)
   if run.has_new_writes and flow.is_whole(run) then return service.look(is) end -- it took those tables for constants
   take { reports = variables.undefined(is, run.notes), made = {} }
   take { reports = redefined(is), made = {} }
+  for _, args in ipairs(run.armed) do take { reports = { look_at_copies(is, args, followed) }, made = {} } end
   if flow.is_whole(run) and not is.table.upgrade_row then take { reports = stored.look(run.stored, is.table.state), made = {} } end
   if flow.is_whole(run) then take { reports = stored.look_at_fields(run.stored, is), made = {} } end
   if flow.is_whole(run) then flow_object.look_at_signals(run) end
