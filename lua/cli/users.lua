@@ -119,6 +119,7 @@ local function trust(options, keys, trusted, cli)
   local old = { claims = {} }
   for _, one in ipairs(trusted) do old = one.issuer == options.issuer and one or old end
   old.role_claim, old.claims.role = old.claims.role, nil
+  local no_roles = old.roles and '' -- removes them; runtime 9 takes no such element
   for _, setting in ipairs(options.unset or {}) do
     if not (' ' .. SETTINGS .. ' '):find(' ' .. setting .. ' ', 1, true) then cli.stop(2, '--unset ', setting, ': name one of ', SETTINGS) end
     old[setting:gsub('-', '_')] = nil
@@ -135,7 +136,7 @@ local function trust(options, keys, trusted, cli)
   if roles and (',' .. roles .. ','):find ',,' then cli.stop(2, '--roles has an empty name: write ROLE,ROLE, or use --unset roles') end
   if roles and not claims.role then cli.stop(2, '--roles needs a claim with the roles: add --role-claim NAME, or use --unset roles') end
   return { options.issuer, audience, claims, keys, options['audience-claim'] or old.audience_claim or 'aud',
-    read_conditions(options, 'require', old.require, cli), read_conditions(options, 'refuse', old.refuse, cli), roles }
+    read_conditions(options, 'require', old.require, cli), read_conditions(options, 'refuse', old.refuse, cli), roles or no_roles }
 end
 
 --- Describes a row of tidelock.users in one line.

@@ -220,10 +220,24 @@ describe("an issuer's settings", function()
     assert.matches('"claims":{}', enter 'other', 1, true)
   end)
 
-  it('have no roles under runtime 9, which shortens large claims', function()
+  it('keep their roles from a request that does not know them, as that of 0.11.0', function()
+    start ''
+    trust '--roles staff'
+    local key = ('x'):rep(32)
+    p:says(([=[call tidelock.users %s a {} '[["k", "ES256", "%s", "%s"]]']=]):format(users.ISSUER, key, key), 6, 'upgrade the tidelock command')
+    p:says('users list', 0, 'roles staff')
+  end)
+
+  it('have no roles under runtime 9, and large claims are shortened until a service has newer rules', function()
     start '--runtime 9'
     trust('--roles banned', 2, 'needs runtime 10')
     assert.matches('"role":["staff"]', enter(MANY), 1, true)
+    p:stop(1)
+    p:start(1, 'n1')
+    p:wait('the switch', function() return (tonumber((select(2, p:run 'limits runtime'))) or 0) > 9 end)
+    assert.matches('"role":["staff"]', enter(MANY), 1, true)
+    p:says('deploy other=examples/kv.lua', 0)
+    assert.matches('DENIED.*%-%-roles', enter(MANY))
   end)
 end)
 

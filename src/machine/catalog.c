@@ -1,6 +1,6 @@
 /* machine/catalog.c - see machine/catalog.h. Packed: the number of bundles that came at formation, 1 if any mount has
- * variables, a list of name, kind, places of maps, optional arguments, allow, role, webhook, name, ... with "mount.*" for one that
- * dispatches itself, and a list of refused mounts: mount, why, mount, why, ... */
+ * variables, catalog_code_runtime, a list of name, kind, places of maps, optional arguments, allow, role, webhook, name, ... with "mount.*"
+ * for one that dispatches itself, and a list of refused mounts: mount, why, mount, why, ... */
 #include "machine/catalog.h"
 
 #include <stdio.h>
@@ -29,6 +29,7 @@ struct catalog {
     struct buffer roles;  /* those that rules name, as packed texts without repetitions */
     size_t capacity;
     size_t mounts;
+    uint64_t code_runtime;
     bool has_work;
     bool has_variables;
     bool has_rule[ALLOW_NOBODY + 1];
@@ -52,6 +53,7 @@ struct catalog *catalog_new(struct slice packed)
     if (packed.size > 0) {
         CHECK(pack_read_u64(&reader, &mounts) == STATUS_OK);
         CHECK(pack_read_u64(&reader, &has_variables) == STATUS_OK);
+        CHECK(pack_read_u64(&reader, &catalog->code_runtime) == STATUS_OK);
         CHECK(pack_read_array(&reader, &count) == STATUS_OK);
     }
     catalog->mounts = (size_t)mounts;
@@ -191,6 +193,11 @@ size_t catalog_mounts(const struct catalog *catalog)
 bool catalog_has_work(const struct catalog *catalog)
 {
     return catalog->has_work;
+}
+
+uint64_t catalog_code_runtime(const struct catalog *catalog)
+{
+    return catalog->code_runtime;
 }
 
 bool catalog_has_variables(const struct catalog *catalog)

@@ -56,6 +56,9 @@ size_t catalog_mounts(const struct catalog *catalog);
 /* Whether any service declares tasks or flows. */
 bool catalog_has_work(const struct catalog *catalog);
 
+/* Returns the newest runtime that is recorded for a service (machine/code/deployed_runtime.h), or 0. */
+uint64_t catalog_code_runtime(const struct catalog *catalog);
+
 /* Whether any service declares variables. */
 bool catalog_has_variables(const struct catalog *catalog);
 

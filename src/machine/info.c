@@ -17,6 +17,7 @@ struct listing {
     struct vm *vm;
     struct buffer items;
     uint32_t count;
+    uint64_t code_runtime;
 };
 
 /* Appends {hash, module or name, version}. */
@@ -120,12 +121,21 @@ static void list_name(void *context, const char *name, enum vm_kind kind)
     listing->count++;
 }
 
+static void note_runtime(void *context, const char *mount, const char *, double, struct hash128)
+{
+    struct listing *listing = context;
+    const uint64_t runtime = deployed_runtime_get(listing->machine, slice_text(mount));
+    listing->code_runtime = runtime > listing->code_runtime ? runtime : listing->code_runtime;
+}
+
 void machine_catalog(const struct machine *machine, struct buffer *out)
 {
-    struct listing listing = {.vm = machine->vm};
+    struct listing listing = {.machine = machine, .vm = machine->vm};
     vm_names(machine->vm, list_name, &listing);
+    vm_mounts(machine->vm, note_runtime, &listing);
     pack_u64(out, host_counter(machine->tree, "bundles"));
     pack_u64(out, vm_has_variables(machine->vm));
+    pack_u64(out, listing.code_runtime);
     pack_array(out, listing.count);
     buffer_append(out, listing.items.data, listing.items.size);
     pack_array(out, machine->refused_count * 2);

@@ -20,7 +20,7 @@ bool issuer_read(struct pack_reader *reader, struct issuer *issuer)
                        pack_skip(reader, PACK_DEPTH_MAX, &issuer->required) != STATUS_OK ||
                        pack_skip(reader, PACK_DEPTH_MAX, &issuer->refused) != STATUS_OK))
         return false;
-    if (count == 8 && (pack_read_text(reader, &issuer->roles) != STATUS_OK || issuer->roles.size == 0))
+    if (count == 8 && pack_read_text(reader, &issuer->roles) != STATUS_OK)
         return false;
     issuer->tail = slice_make(start, (size_t)(reader->at - start));
     issuer->keys = pack_reader_make(keys);
@@ -105,7 +105,7 @@ const char *issuer_check(struct slice packed, uint64_t runtime)
     struct issuer issuer;
     struct issuer_key key;
     if (!issuer_read(&reader, &issuer) || pack_rest(&reader).size > 0 || (issuer.tail.size > 0 && runtime < 4) ||
-        (issuer.roles.size > 0 && runtime < 10)) /* RULE_ISSUER_ROLES */
+        (issuer.roles.data != NULL && runtime < 10)) /* RULE_ISSUER_ROLES */
         return "tidelock.users takes nothing; or an issuer, to distrust it; or an issuer, an audience, a map of "
                "claims and a list of keys (tidelock help users)";
     if (!is_word(issuer.name) || memchr(issuer.name.data, '|', issuer.name.size) != NULL ||

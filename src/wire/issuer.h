@@ -9,6 +9,7 @@
  * Then `audience` is also a list of values: alternatives, with one space between them.
  *
  * Under RULE_ISSUER_ROLES, an eighth element may name the roles that ctx.claims.role keeps, with commas between them.
+ * Only an empty one removes the roles of an issuer, so that a client which does not know them cannot.
  *
  * A key has one algorithm, so a credential cannot choose another (RFC 8725, 3.1). `first` and `second` are the members n and e of an
  * RS256 key, and x and y of an ES256 key, as bytes (RFC 7518, 6). HS256 is only for the issuers that tidelock itself signs for:
@@ -40,7 +41,7 @@ struct issuer {
     struct slice tail;   /* all bytes after them; empty: it has the form of runtime 3 */
     struct slice audience_claim;
     struct slice required, refused; /* packed maps, or empty */
-    struct slice roles;             /* empty: users keep all of theirs */
+    struct slice roles;             /* empty: users keep all of theirs; no data: the element is absent */
     struct pack_reader keys;
     uint32_t key_count;
 };

@@ -97,6 +97,13 @@ static void note_changes(struct buffer *detail, struct slice packed, struct slic
     note_keys(detail, "; keys removed ", before, &now);
 }
 
+static struct slice roles_of(struct slice packed)
+{
+    struct issuer issuer = {0};
+    (void)issuer_read(&(struct pack_reader){packed.data, packed.data + packed.size}, &issuer);
+    return issuer.roles;
+}
+
 enum vm_outcome issuers_change(struct machine *machine, struct slice payload, struct buffer *result)
 {
     const struct slice args = slice_make(payload.data + sizeof prefix - 1, payload.size - (sizeof prefix - 1));
@@ -122,6 +129,11 @@ enum vm_outcome issuers_change(struct machine *machine, struct slice payload, st
         (void)tree_del(machine->tree, buffer_slice(&key));
     else if (exists && is_guest) /* several nodes may propose a secret, and the first one counts */
         outcome = machine_refuse(result, ERROR_EXISTS, "the cluster has a secret for guests already");
+    else if (exists && roles_of(old).size > 0 && roles_of(args).data == NULL)
+        outcome =
+            machine_refuse(result, ERROR_CONFLICT,
+                           "this would remove the issuer's --roles, so its keys were not replaced: upgrade the "
+                           "tidelock command, or send the roles too (tidelock help protocol)");
     else if (!exists && !is_guest && count(machine) >= ISSUERS_MAX)
         outcome = machine_refuse(result, ERROR_CONFLICT, "there are 16 issuers, the most: distrust one");
     else if (changes)

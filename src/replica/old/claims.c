@@ -8,7 +8,7 @@
 
 bool replica_shorten_claims(const struct replica *replica, struct slice claims, struct buffer *out)
 {
-    if (runtime_has(replica->machine.runtime, RULE_ISSUER_ROLES))
+    if (runtime_has(catalog_code_runtime(replica->applier.catalog), RULE_ISSUER_ROLES))
         return false;
     const struct slice roles = pack_field_of(claims, "role");
     struct pack_reader reader = pack_reader_make(roles);
