@@ -2,6 +2,7 @@
 --
 -- A node sees only its own links, so this command first asks every address that it or the nodes know of.
 local call, client, common = require 'cli.call', require 'tidelock.client', require 'cli.common_options'
+local reasons = require 'internal.reasons'
 local status, sys, wire, sorted = require 'cli.status', require 'tidelock.sys', require 'tidelock.wire', require 'internal.names'.sorted
 
 local init = {
@@ -18,6 +19,7 @@ local init = {
 
 -- A request lets its node found the cluster until its timeout, also if this command is interrupted.
 local DEFAULT_MS, ATTEMPT_MS, STATUS_MS, PAUSE_MS = 60000, 2000, 1000, 100
+local NO_TOKEN = "init takes no token, so give --cluster-key FILE or a member's --tls-cert. A cluster that exists or is upgraded needs no init"
 
 --- Asks the given addresses, and then those that their nodes' options name.
 ---@param given string
@@ -60,7 +62,7 @@ local function plan(given, told)
         .. 'help members). If that cluster is gone for good, restart the node'):format(node.other_cluster, node.id)
     end
     if node.role and node.role ~= 'forming' then found.formed = found.formed or address end
-    if node.denies then found.denial = ('%s: %s'):format(address, node.refuses) end
+    if node.denies then found.denial = ('%s: %s'):format(address, reasons.match(node.refuses, 'needs_token') and NO_TOKEN or node.refuses) end
     -- Neither says whether it belongs to a cluster.
     if node.starting or node.refuses then found.delay = ('%s: %s'):format(address, node.refuses or 'it is starting') end
   end

@@ -80,6 +80,17 @@ local function nearest_option(word, known)
   return near
 end
 
+--- Returns the changelog's step that removes or replaces this option of a command.
+---@param command string
+---@param name string
+---@return string?
+local function upgrade_step(command, name)
+  for item in manual.text 'changelog':gsub('%*%*', ''):gsub('\n  ', ' '):gmatch '\n%- ([^\n]*)' do
+    local is_removal = item:find '^Remove ' or item:find '^Replace '
+    if is_removal and item:find('--' .. name .. '`', 1, true) and item:find('%f[%w]' .. command .. '%f[%W]') then return item end
+  end
+end
+
 -- Reads options: --name value, --name=value, flags. Options may be anywhere before `--`.
 function cli.parse(command, words)
   local options, rest, at, plain = {}, {}, 1, false
@@ -98,7 +109,8 @@ function cli.parse(command, words)
     else
       local kind = known[name]
       if not kind then
-        local near = nearest_option(name, known)
+        local near, step = nearest_option(name, known), upgrade_step(command.name, name)
+        if step then cli.stop(2, '--', name, ' is no longer an option. ', step, ' (tidelock help changelog)') end
         cli.stop(2, 'unknown option --', name, near and ('; did you mean --' .. near .. '?') or '', ' (tidelock help ', command.name, ')')
       end
       if kind == 'flag' then
@@ -273,6 +285,10 @@ if not ok and type(result) == 'string' then -- cli.say would need memory
 end
 local written, why = io.stdout:flush()
 if ok and not written then ok, result = false, { exit = 1, text = 'standard output: ' .. why } end
-if ok then return result end
-if result.text and result.text ~= '' then cli.say('tidelock: ', cli.lines(result.text)) end
-return result.exit or 70
+if not ok and result.text and result.text ~= '' then cli.say('tidelock: ', cli.lines(result.text)) end
+if not ok then result = result.exit or 70 end
+-- The command of a watch gets TIDELOCK_KEY too, as the key of its event.
+if result == 7 and os.getenv 'TIDELOCK_KEY' and not (os.getenv 'TIDELOCK_CLUSTER_KEY' or os.getenv 'TIDELOCK_TOPIC') then
+  cli.say 'tidelock: to use the cluster key, rename TIDELOCK_KEY to TIDELOCK_CLUSTER_KEY'
+end
+return result

@@ -349,6 +349,7 @@ function status.has_settled(list, goal, needed, counts)
     local why, held = nil, overview.removed_file(node)
     if node.down then
       why = needed(node.id) and overview.why_down(node)
+    elseif node.awaits_init then why = 'is empty, and waits for tidelock init; if it has been a member, mount its volume instead'
     elseif node.down_for == 'disk' then why = needed(node.id) and 'is down: its disk hangs'
     elseif leader and node.down_for == 'leader' then why = needed(node.id) and 'does not reach the leader'
     elseif leader and needed(node.id) and overview.is_down(node, list) then why = 'does not reach the leader'

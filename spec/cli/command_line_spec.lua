@@ -139,6 +139,14 @@ describe('a value', function()
     gives('query kv.get a', '-')
   end)
 
+  it('that a release has removed is refused with its step of the upgrade', function()
+    for _, name in ipairs { 'keep-rows', 'strict', 'fail-on-warning' } do says('deploy kv.lua --' .. name, 2, 'from your deploy scripts') end
+    says('rehearse kv.lua --fail-on-warning', 2, 'with the same `--drop` and `--accept`', 'tidelock help changelog')
+    for _, name in ipairs { 'yes', 'runtime' } do says('dev kv.lua --' .. name, 2, 'Remove `--runtime` from `dev`, and replace its `--yes`') end
+    says('status --strict', 2, 'unknown option --strict (tidelock help status)')
+    says('deploy kv.lua --keep', 2, 'unknown option --keep (tidelock help deploy)')
+  end)
+
   it('is refused where it cannot be read, or was meant as something else', function()
     says('call kv.set colour --ttl 5s', 2, "argument 'value': is missing; --ttl was taken for an option of kv.set")
     says('call kv.set a 1 --tll 5s', 2, 'kv.set has no option --tll; did you mean --ttl?')
