@@ -218,7 +218,10 @@ function shadow.run(options, seconds, built, cli)
     cli.say(('note: %s is version %.0f; a deploy needs a higher one than that'):format(built.mount, before.shape.version))
   end
   local too_early = require 'internal.runtime_switch'.refusal(client)
-  if too_early then return call.refused(options, too_early, cli) end
+  if too_early then
+    too_early.message = too_early.message .. '. To try the new rules now, run tidelock rehearse on a backup'
+    return call.refused(options, too_early, cli)
+  end
   local reviewed = review.of(client, before, built)
   reviewed:print(cli.say)
   local run = { cli = cli, client = client, built = built, report = report.new(), records = '', from = 0, missed = 0, patience = patience,

@@ -18,7 +18,8 @@ local function obstacle(status)
     end
   end
   if status.runtime_switch then return 'the switch is under way; try again' end
-  return ('node %d runs version %s; upgrade all nodes to %s (tidelock help upgrading)'):format(status.id, status.version, node.version), true
+  return ("node %d runs version %s; upgrade all nodes to %s; until then, deploy with the previous release's command (tidelock help upgrading)")
+    :format(status.id, status.version, node.version), true
 end
 
 --- Returns the refusal of new code, or nil if the cluster has the newest runtime. If no node tells, the deploy itself reports why.

@@ -79,7 +79,8 @@ describe('a cluster of #0.11.0', function()
     local function assert_refused(id, why)
       local to = ' --to 127.0.0.1:' .. p.ports[id]
       for _, words in ipairs { 'deploy ', 'deploy --dry-run ', 'deploy --shadow 1s ' } do
-        p:says(words .. shop(2) .. to, 6, 'which has runtime 9', why)
+        local remedy = words:find 'shadow' and 'tidelock rehearse' or "previous release's command"
+        p:says(words .. shop(2) .. to, 6, 'which has runtime 9', why, remedy)
       end
     end
     assert_refused(3, 'node 3 runs version 0.11.0')
@@ -109,6 +110,20 @@ describe('a cluster of #0.11.0', function()
     await_runtime(NEWEST)
     p:says('deploy ' .. shop(2), 0)
     assert.not_matches('runtime', output 'doctor')
+  end)
+
+  it('takes an unchanged file whose declarations are refused in new code', function()
+    local text = "return { name = 'old', version = 1, migrate = function() end, commands = { get = function() return require 'part' end } }"
+    local file = p:write('old.lua', text)
+    p:write('part.lua', 'return 1')
+    p.binary = P.released '0.11.0'
+    for _, mount in ipairs { '', 'named=' } do p:says('deploy ' .. mount .. file, 0) end
+    p.binary = P.BIN
+    for _, words in ipairs { '', 'named=', '--dry-run ' } do p:says('deploy ' .. words .. file, 0, 'already deployed') end
+    p:says('deploy --json ' .. file, 0, '"unchanged":true')
+    p:says('deploy other=' .. file, 1, 'migrate must be a table')
+    p:write('part.lua', 'return 2')
+    p:says('deploy ' .. file, 1, 'migrate must be a table')
   end)
 
   it('keeps its rules and its open work through the switch, kill -9 and a restore, until the next deploy', function()
