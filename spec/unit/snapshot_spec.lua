@@ -320,7 +320,7 @@ describe('a snapshot', function()
       local cut = bytes:sub(1, size)
       assert.is_not.equal(0, tonumber(C.snapshot_head_unpack(core.slice(cut), back)))
     end
-    local newer = bytes:sub(1, 3) .. '\3' .. bytes:sub(5)
+    local newer = bytes:sub(1, 3) .. '\4' .. bytes:sub(5)
     assert.equal(14, tonumber(C.snapshot_head_unpack(core.slice(newer), back)))
   end)
 end)
