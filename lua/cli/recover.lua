@@ -17,8 +17,8 @@ local recover = {
   options = {
     { '--data DIR', 'the directory of the stopped node' },
     { '--force-new-cluster', 'required: confirms that you abandon the old cluster' },
-    { '--drop-tokens', 'drop all tokens; a node that has tokens needs this option or the next' },
-    { '--keep-tokens', 'keep the tokens, even those whose revocation only other nodes had' },
+    { '--drop-tokens', 'revoke all tokens, logins and guests, as in tidelock restore; a node that has any needs this option or the next' },
+    { '--keep-tokens', 'keep them, even those whose revocation only other nodes had' },
     { '--keep-ids', 'do not advance ctx.id, because this node has every entry of the old cluster' },
     { '--drop-damaged', 'discard the first damaged or missing entry, and all later ones' },
     { '--ignore-seals', 'accept a replay that differs from what the cluster acknowledged (tidelock help repair)' },

@@ -15,15 +15,15 @@ local restore = {
     [[restore reads the whole file and compares its digest before it writes anything. The file contains the services, so start needs no
       --machine. Nodes refuse each other if their directories come from different files. The new cluster has its own id, and its entries begin
       4294967296 after those of the old one.]],
-    [[A file with tokens needs --drop-tokens or --keep-tokens. The new cluster advances ctx.id by 100 for each millisecond since the backup,
-      so that it repeats no id of the old one. Give the same options for every directory.]],
+    [[A file with tokens, logins or guests needs --drop-tokens or --keep-tokens. The new cluster advances ctx.id by 100 for each millisecond
+      since the backup, so that it repeats no id of the old one. Give the same options for every directory.]],
   },
   options = {
     { '--data DIR', 'an empty directory, or one that does not exist yet' },
     { '--cluster ID=H:P', 'begin the new cluster with this node alone, and print its id; add the other nodes later' },
     { '--format F', 'read the file with this Lua module instead of the format in the file' },
-    { '--drop-tokens', 'drop all tokens; the row anonymous stays' },
-    { '--keep-tokens', 'keep the tokens, even those that were revoked after the backup' },
+    { '--drop-tokens', 'revoke all tokens and the roles of anonymous, and distrust all login providers and guests' },
+    { '--keep-tokens', 'keep all of these, even those that were revoked or distrusted after the backup' },
     { '--drop-token NAME', 'with --keep-tokens: drop this one', many = true },
     { '--keep-ids', 'do not advance ctx.id, because the old cluster wrote nothing after the backup' },
     { '--json', 'print what was restored as JSON; "unfinished_deploy" names a service whose deploy will continue' },
@@ -53,9 +53,11 @@ end
 local function sort_tokens(report, choices)
   local found = { kept = {}, dropped = {} }
   for _, one in ipairs((select(2, wire.unpack(report.tokens)))) do
-    if one.name == 'anonymous' then found.anonymous = one
-    elseif choices.drop_tokens or choices.named[one.name] then table.insert(found.dropped, one.name)
-    else table.insert(found.kept, one) end
+    if one.name == 'anonymous' then found.anonymous = one end
+    if choices.drop_tokens or choices.named[one.name] then
+      table.insert(found.dropped, one.name)
+      one.roles, one.ends_ms = { ['*'] = 'none' }, 0
+    elseif one ~= found.anonymous then table.insert(found.kept, one) end
   end
   return found
 end
@@ -67,7 +69,7 @@ local function tell_tokens(found, cli)
   end
   if #found.kept > 0 then cli.say('kept tokens:') end
   for _, one in ipairs(found.kept) do cli.say('  ', token.describe(one)) end
-  if found.anonymous then cli.say('clients without a token have the roles that they had at the backup: ', token.describe(found.anonymous))
+  if found.anonymous then cli.say('clients without a token have these roles: ', token.describe(found.anonymous))
   else cli.say('the file has no row anonymous: unless the nodes start with a key, clients without a token may do everything') end
 end
 

@@ -58,7 +58,9 @@ describe('a guest who logs in', function()
 
   it('leaves a state that a backup holds, and no credential in the log', function()
     p:says('backup ' .. p:path 'backup', 0)
-    p:says(('restore %s --data %s'):format(p:path 'backup', p:path 'restored'), 0)
+    local restore = ('restore %s --data %s'):format(p:path 'backup', p:path 'restored')
+    p:says(restore, 1, 'the tokens of the issuer', '--drop-tokens or --keep-tokens')
+    p:says(restore .. ' --keep-tokens', 0)
     assert.equal(1, (P.sh(("grep -rqaF -e '%s' %s"):format(p:read 'guest':sub(-40), p:path 'n1'))))
   end)
 

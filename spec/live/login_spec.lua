@@ -140,7 +140,7 @@ describe('a credential', function()
     p:says('backup ' .. p:path 'backup' .. key, 0)
     for id = 1, 2 do
       p:stop(id, 'KILL')
-      p:says(('restore %s --data %s'):format(p:path 'backup', p:path('restored' .. id)), 0)
+      p:says(('restore %s --data %s --keep-tokens'):format(p:path 'backup', p:path('restored' .. id)), 0)
     end
     start 'restored'
     has(enter 'es256', 'https://pyjwt.example|ann')

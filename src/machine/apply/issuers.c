@@ -1,6 +1,7 @@
 /* machine/apply/issuers.c - see machine/apply/issuers.h. */
 #include "machine/apply/issuers.h"
 
+#include "base/check.h"
 #include "machine/apply/audit.h"
 #include "machine/apply/run_entry.h"
 #include "machine/machine_private.h"
@@ -148,6 +149,12 @@ enum vm_outcome issuers_change(struct machine *machine, struct slice payload, st
         pack_boolean(result, true);
     buffer_close(&detail);
     return outcome;
+}
+
+void issuers_drop(struct machine *machine, struct slice name)
+{
+    CHECK(host_del(machine->tree, HOST_MEMBERSHIP, slice_text(ISSUER), name));
+    tree_commit(machine->tree);
 }
 
 void issuers_pack(const struct machine *machine, struct buffer *out)

@@ -18,6 +18,9 @@ bool issuers_is_change(struct slice payload);
 /* Applies such an entry: the answer is true. */
 enum vm_outcome issuers_change(struct machine *machine, struct slice payload, struct buffer *result);
 
+/* Distrusts an issuer outside the log, in the state that a new cluster begins with. */
+void issuers_drop(struct machine *machine, struct slice name);
+
 /* Appends all issuers, one after another. */
 void issuers_pack(const struct machine *machine, struct buffer *out);
 

@@ -87,7 +87,7 @@ bool tokens_need_later_runtime(struct slice args, uint64_t runtime)
 struct slice tokens_keep_anonymous(struct slice args)
 {
     /* ["anonymous", "", {"*": "none"}, 0]: the string's terminator is the 0 */
-    static const char without_roles[] = "\x94\xA9" ACCESS_ANONYMOUS "\xA0\x81\xA1*\xA4none";
+    static const char without_roles[] = "\x94\xA9" ACCESS_ANONYMOUS "\xA0" TOKENS_NO_ROLES;
     struct token token;
     const bool revokes = read_token(args, &token) && token.roles.size == 0 && is_anonymous(&token);
     return revokes ? slice_make(without_roles, sizeof without_roles) : args;
@@ -154,6 +154,10 @@ static uint64_t tokens_count(const struct machine *machine)
 bool tokens_drop(struct machine *machine, struct slice name)
 {
     const bool found = host_del(machine->tree, HOST_MEMBERSHIP, slice_text(TOKEN), name);
+    static const char without_roles[] = "\x93\xA0" TOKENS_NO_ROLES; /* the terminator is ends_ms */
+    if (found && slice_is(name, ACCESS_ANONYMOUS))
+        host_put(machine->tree, HOST_MEMBERSHIP, slice_text(TOKEN), name,
+                 slice_make(without_roles, sizeof without_roles));
     tree_commit(machine->tree);
     return found;
 }

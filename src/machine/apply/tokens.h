@@ -16,6 +16,9 @@ enum { TOKENS_MAX = 1000, TOKEN_MOUNTS_MAX = 64 };
 /* Earlier releases recorded with this entry TOKEN that the cluster had a key. It must replay, but nothing reads its row {"keyed"}. */
 #define TOKENS_KEYED "\xA5keyed"
 
+/* The roles of a revoked "anonymous". Its row stays, because a cluster without a key is open to all without it. */
+#define TOKENS_NO_ROLES "\x81\xA1*\xA4none"
+
 /* Makes the payload of an entry TOKEN of a request's arguments: [name, hash in hexadecimal digits, {mount = role}, ends_ms],
  * or [name]. Returns why it cannot, or NULL. */
 const char *tokens_encode(struct slice args, struct buffer *payload);
@@ -29,7 +32,7 @@ bool tokens_need_later_runtime(struct slice args, uint64_t runtime);
 /* Applies an entry TOKEN: the answer is true. */
 enum vm_outcome tokens_change(struct machine *machine, struct slice payload, struct buffer *result);
 
-/* Removes a token outside the log, from the state that a new cluster begins with. False: there is none. */
+/* Revokes a token outside the log, in the state that a new cluster begins with. False: there is none. */
 bool tokens_drop(struct machine *machine, struct slice name);
 
 /* Appends a list of maps {ends_ms, name, roles}, without hashes. */

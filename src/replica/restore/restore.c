@@ -10,9 +10,11 @@
 #include "base/check.h"
 #include "machine/apply/access.h"
 #include "machine/apply/ids.h"
+#include "machine/apply/issuers.h"
 #include "machine/apply/tokens.h"
 #include "machine/work_counts.h"
 #include "replica/restore/restore_private.h"
+#include "wire/issuer.h"
 #include "wire/pack.h"
 
 enum { MARK_VERSION = 1, MARK_FIELDS = 3 };
@@ -140,6 +142,8 @@ static enum status refuse_token(struct buffer *why, const char *before, struct s
 enum status restore_review_tokens(struct machine *machine, const struct restore_choices *choices,
                                   struct buffer *why)
 {
+    static const char choose[] = ", which would be valid again even if they have been revoked since: add "
+                                 "--drop-tokens or --keep-tokens";
     struct buffer list = {0};
     struct slice name;
     uint32_t count = 0;
@@ -149,23 +153,30 @@ enum status restore_review_tokens(struct machine *machine, const struct restore_
     struct pack_reader reader =
         pack_reader_make(choices->drop_named.size > 0 ? choices->drop_named : slice_text(""));
     while (pack_read_text(&reader, &name) == STATUS_OK)
-        if (slice_is(name, ACCESS_ANONYMOUS) || !tokens_drop(machine, name))
+        if (!tokens_drop(machine, name))
             return refuse_token(why, "--drop-token ", name,
                                 ": the file has no token of this name; nothing was restored");
     tokens_list(machine, &list);
     reader = pack_reader_make(buffer_slice(&list));
     CHECK(pack_read_array(&reader, &count) == STATUS_OK);
     for (; count > 0 && status == STATUS_OK; count--) {
-        name = pack_field_text(pack_own_next(&reader), "name");
-        if (slice_is(name, ACCESS_ANONYMOUS))
+        const struct slice token = pack_own_next(&reader);
+        name = pack_field_text(token, "name");
+        if (slice_is(name, ACCESS_ANONYMOUS) && slice_is(pack_field_of(token, "roles"), TOKENS_NO_ROLES))
             continue;
         if (choices->drop_tokens)
             CHECK(tokens_drop(machine, name));
         else if (!choices->keep_tokens)
-            status = refuse_token(why, "this state has tokens, such as ", name,
-                                  ", which would be valid again even if they have been revoked since: add "
-                                  "--drop-tokens or --keep-tokens");
+            status = refuse_token(why, "this state has tokens, such as ", name, choose);
     }
+    buffer_clear(&list);
+    issuers_pack(machine, &list);
+    reader = pack_reader_make(buffer_slice(&list));
+    for (struct issuer issuer; status == STATUS_OK && issuer_read(&reader, &issuer);)
+        if (choices->drop_tokens)
+            issuers_drop(machine, issuer.name);
+        else if (!choices->keep_tokens)
+            status = refuse_token(why, "this state accepts the tokens of the issuer ", issuer.name, choose);
     buffer_close(&list);
     return status;
 }
@@ -186,7 +197,7 @@ enum status restore_file(struct disk *source, const char *name, const struct mac
     if (status == STATUS_OK) {
         report->old_cluster = head.cluster_id;
         status = restore_write(machine, choices, target, step, progress, report, why);
-        if (status == STATUS_OK && report->rows == head.rows && !report->holds_tasks)
+        if (status == STATUS_OK && !choices->drop_tokens && choices->drop_named.size == 0 && !report->holds_tasks)
             CHECK(report->digest.hi == head.digest.hi && report->digest.lo == head.digest.lo);
     }
     if (status == STATUS_OK)

@@ -23,10 +23,9 @@
 
 #define RESTORE_ASIDE NAMES_ASIDE
 
-/* What the operator has decided. A state with tokens is refused as INVALID unless one of the first two is set. */
+/* What the operator has decided. A state with tokens or issuers is refused as INVALID unless one of the first two is set. */
 struct restore_choices {
-    bool keep_tokens,
-        drop_tokens; /* the row anonymous is never dropped: a cluster without a key is open to all without it */
+    bool keep_tokens, drop_tokens;
     struct slice drop_named; /* MessagePack strings: tokens to drop in any case */
     bool keep_ids;           /* see machine/apply/ids.h */
     struct buffer *tokens;   /* if set, gets the tokens of the old state, as tidelock.tokens lists them */
