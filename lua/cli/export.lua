@@ -20,8 +20,8 @@ local export = {
     { '--format F', [[jsonl, json (one array), csv, or spreadsheet: CSV in which text like 02134 is marked, so that it stays text. By default
       csv if FILE ends with .csv, else jsonl]] },
     { '--at MOMENT', 'a past state: an index, 10:32, "5m ago" or 2026-12-25T10:00:00Z. The map need not exist now' },
-    { '--unmigrated', 'with --at: write the rows as they were, although the service had another version then' },
-    { '--from BACKUP', 'read this backup instead of a cluster; - is standard input' },
+    { '--unmigrated', 'with --at or --from: write the rows as they were, without asking the cluster whether the version has changed' },
+    { '--from BACKUP', 'read the rows from this backup; - is standard input' },
     common.to(), common.timeout('10m and 10s', 'as in tidelock backup'),
     { '--json', 'with -o FILE: print {"ok":{"file":name, "format":F}, "index":n}, with any "warning" about --at' },
   },
@@ -113,12 +113,11 @@ local function version_in(modules, mount)
 end
 
 --- Import runs no migration, so rows of another version may fit the schema and still mean something else.
----@param machine table the past state
+---@param past number|string the version that wrote the rows
 ---@param mount string
 ---@param options table
 ---@return string? doubt
-local function compare_versions(machine, mount, options)
-  local past = version_in(select(2, machine:query('tidelock.code', wire.pack {}, 0)), mount)
+local function compare_versions(past, mount, options)
   local c = assert(client.new(call.addresses(options), { timeout = VERSION_TIMEOUT_MS }))
   local function list_modules(read) return c:raw('tidelock.code', wire.pack {}, { query = true, read = read }, true) end
   local modules = list_modules 'linearizable' or list_modules 'stale' -- --at also works without a majority
@@ -127,16 +126,6 @@ local function compare_versions(machine, mount, options)
   local current = version_in(modules, mount)
   if not current or current == past then return nil end
   return ('%s had version %s then, and has version %s now'):format(mount, past, current)
-end
-
---- An export from a backup asks no cluster, so the user must compare the versions.
----@param bundle string the service's code in the backup
----@param mount string
----@return string note
-local function describe_version(bundle, mount)
-  local shape = deploy.shape(bundle)
-  local version = shape and 'version ' .. shape.version or 'a version that cannot be read'
-  return ('%s has %s in this backup; tidelock code shows its current version. %s'):format(mount, version, NO_MIGRATION)
 end
 
 ---@param options table
@@ -151,7 +140,7 @@ function export.run(options, rest, cli)
   local format = options.format or ending == 'csv' and 'csv' or 'jsonl' -- no other ending decides, because scripts rely on this default
   local kind = FORMATS[format] or cli.stop(2, '--format is jsonl, json, csv or spreadsheet')
   if options.json and not path then cli.stop(2, '--json prints a result, so the rows need -o FILE; for rows as JSON, use --format json') end
-  if options.from and (options.at or options.to) then cli.stop(2, '--from reads a file, so it cannot be combined with --at or --to') end
+  if options.from and options.at then cli.stop(2, '--from reads a file, so it cannot be combined with --at') end
   local source = options.from == '-' and '/dev/stdin' or options.from
   if path and source and sys.same_file(path, source) then cli.stop(2, '-o would overwrite the backup; name another file') end
   local rows, directory = temporary(cli)
@@ -168,7 +157,7 @@ function export.run(options, rest, cli)
     from.part = got
   end
   local bundle, index_or_why, missing = require 'tools.native.map_export'(from, mount, map, rows, kind == 'CSV')
-  local doubt = bundle and from.machine and not options.unmigrated and compare_versions(from.machine, mount, options)
+  local past = bundle and from.machine and version_in(select(2, from.machine:query('tidelock.code', wire.pack {}, 0)), mount)
   if from.part then from.part:close() elseif from.machine then from.machine:close() end
   if bundle == nil then cli.stop(missing and 5 or 1, backup_input.explain(from.path, index_or_why)) end
   if not bundle then
@@ -176,8 +165,9 @@ function export.run(options, rest, cli)
     return cli.stop(5, 'there is no map ', rest[1], where or '; if it was removed, name an earlier moment with --at')
   end
   index = index or index_or_why
+  if options.from then past = (deploy.shape(bundle) or {}).version end
+  local doubt = (options.at or options.from) and not options.unmigrated and compare_versions(past or '?', mount, options)
   if doubt then cli.stop(6, doubt, '. To export the rows as they were, add --unmigrated. ', NO_MIGRATION) end
-  if options.from then cli.say('note: ', describe_version(bundle, mount)) end
   flush(rows, cli)
   if kind == 'CSV' then
     local state = assert(deploy.shape(bundle)).state or {}

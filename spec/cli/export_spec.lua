@@ -97,7 +97,7 @@ describe('tidelock export', function()
   it('reads a backup without a cluster', function()
     local backup = p:path 'shop.snapshot'
     local index = p:says('backup --json ' .. backup, 0):match '"index":%d+'
-    local offline = ('TIDELOCK_TO=, %s 2> /dev/null export shop.items --from'):format(p.binary)
+    local offline = ('TIDELOCK_TO=, %s 2> /dev/null export shop.items --unmigrated --from'):format(p.binary)
     assert.same({ 0, ITEMS }, { P.sh(offline .. ' ' .. backup) })
     assert.same({ 0, ITEMS }, { P.sh(('cat %s | %s -'):format(backup, offline)) })
     local from = 'export shop.items --from '
@@ -196,14 +196,14 @@ describe('tidelock export', function()
     assert.equal('key:number,value\r\n1,0.1\r\n', p:read 'old.csv')
   end)
 
-  it("names the service's version in a backup, on standard error alone", function()
+  it('needs --unmigrated for a backup of another version, or if no cluster tells the current one', function()
     p:says(('backup %s --at %s'):format(p:path 'first.snapshot', filled), 0)
-    local export = ('%s export shop.items --from %s 2> %s'):format(p.binary, p:path 'first.snapshot', p:path 'said')
-    assert.same({ 0, ITEMS }, { P.sh(export) })
-    assert.matches('shop has version 1 in this backup.*Import runs no migration', p:read 'said')
-    local _, result = P.sh(export .. ' --json -o ' .. p:path 'first.jsonl')
-    assert.not_matches('version', result)
-    assert.matches('shop has version 1 in this backup', p:read 'said')
+    local export = 'export shop.items --from ' .. p:path 'first.snapshot'
+    assert.not_matches('"key"', p:says(export, 6, 'shop had version 1 then, and has version 2 now', '--unmigrated'))
+    local stopped = P.new(1)
+    finally(function() stopped:close() end)
+    p:says(export .. ' --to 127.0.0.1:' .. stopped.ports[1], 6, 'its current version cannot be read', '--unmigrated')
+    assert.equal(ITEMS, p:says(export .. ' --unmigrated', 0))
   end)
 
   it('refuses a state in the middle of a migration', function()
