@@ -84,8 +84,10 @@ return function(path, encoding, progress)
   for pattern, what in pairs(NOT_TEXT) do if (head or ''):find(pattern) then fail('the file is ' .. what) end end
   local decode = decoder(encoding)
   local first, invalid = decode(head)
-  if (head or ''):find(MARK) and not first:find(MARK) then
-    fail(('the file begins with the mark of UTF-8; leave out --encoding, or remove the mark if the text is %s'):format(encoding))
+  local mark = head and (head:match(MARK) or head:match '^\255\254' or head:match '^\254\255')
+  if mark and encoding and converter(encoding)(mark):gsub(MARK, '') ~= '' then
+    local name = #mark == 2 and 'UTF-16' or 'UTF-8'
+    fail(('the file begins with the mark of %s; use --encoding %s, or remove the mark if the text is %s'):format(name, name:lower(), encoding))
   end
   local input = { text = first:gsub(MARK, ''), at = 1, ended = not head }
   local newline = first:match '[\r\n]+' and not first:match '[\r\n]+':find '\n' and '\r' or '\n'
