@@ -87,7 +87,8 @@ end
 local function upgrade_step(command, name)
   for item in manual.text 'changelog':gsub('%*%*', ''):gsub('\n  ', ' '):gmatch '\n%- ([^\n]*)' do
     local is_removal = item:find '^Remove ' or item:find '^Replace '
-    if is_removal and item:find('--' .. name .. '`', 1, true) and item:find('%f[%w]' .. command .. '%f[%W]') then return item end
+    local names_command = item:find('`' .. command .. '[` ]') or item:find(' ' .. command .. ' scripts') -- `new` is also a plain word
+    if is_removal and names_command and item:find('--' .. name .. '`', 1, true) then return item end
   end
 end
 

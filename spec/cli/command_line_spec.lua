@@ -144,6 +144,7 @@ describe('a value', function()
     says('rehearse kv.lua --fail-on-warning', 2, 'with the same `--drop` and `--accept`', 'tidelock help changelog')
     for _, name in ipairs { 'yes', 'runtime' } do says('dev kv.lua --' .. name, 2, 'Remove `--runtime` from `dev`, and replace its `--yes`') end
     says('status --strict', 2, 'unknown option --strict (tidelock help status)')
+    says('members --runtime 9', 2, 'unknown option --runtime (tidelock help members)') -- a step has both words, but about nodes
     says('deploy kv.lua --keep', 2, 'unknown option --keep (tidelock help deploy)')
   end)
 
