@@ -143,7 +143,7 @@ struct tidelock_options {
      * latest state, which may be out of date already, so it is no lock. `state` is valid until it returns. */
     void (*on_change)(void *context, const struct tidelock_state *state);
 
-    /* For tidelock_restore, as the flags of `tidelock restore`. A backup with tokens needs one of the first two. */
+    /* For tidelock_restore, as the flags of `tidelock restore`. A backup with tokens, logins or guests needs one of the first two. */
     bool keep_tokens, drop_tokens, keep_ids;
 };
 
