@@ -18,7 +18,9 @@ describe("the last release's specs", function()
   lazy_setup(function()
     p = P.new(0)
     assert.equal(0, (P.sh(('cp spec/platform/last_release.sh %s && git init -q %s'):format(p.dir, p:path 'tree'))))
-    inside 'mkdir -p lua/help spec/cli spec/live spec/support spec/platform'
+    inside 'mkdir -p lua/help examples spec/cli spec/live spec/support spec/platform'
+    assert.equal(0, (P.sh('cp spec/platform/adapter.sh ' .. p:path 'tree/spec/platform')))
+    p:write('tree/examples/rows.lua', 'ctx.db.rows:clear()')
     inside 'touch README.md spec/support/helper.lua && echo build > .gitignore'
     local spec = "it('the answer is %s', function() assert.equal('%s', io.open 'answer':read()) end)"
     p:write('tree/spec/live/same_spec.lua', "it('passes', function() assert.equal('old', io.open 'lua/help/page.md':read()) end)")
@@ -48,6 +50,17 @@ describe("the last release's specs", function()
   it("read the release's manual, and leave today's to the build", function()
     expect(0, '1 cases passed, 0 failed', '', 'live/same')
     assert.equal('new', p:read 'tree/build/last-release/tree/lua/help/page.md')
+  end)
+
+  it("get the changelog's steps in their code and on their command lines", function()
+    expect(0, '1 cases passed, 0 failed', '', 'live/same')
+    local tree = 'tree/build/last-release/tree/'
+    assert.equal('ctx.db.rows:clear(ctx.all)', p:read(tree .. 'examples/rows.lua'))
+    local adapted = 'cd build/last-release/tree && mkdir -p build/release && ln -sf /bin/echo build/release/tidelock && '
+      .. 'build/adapted/tidelock '
+    assert.same({ 0, 'start --id 1 --trust-local\n' }, { inside(adapted .. 'start --id 1') })
+    assert.same({ 0, 'start --key=file\n' }, { inside(adapted .. 'start --key=file') })
+    assert.same({ 0, 'deploy file\n' }, { inside(adapted .. 'deploy --strict file') })
   end)
 
   it('share a reason with the lines below, up to an empty line', function()

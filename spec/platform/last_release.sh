@@ -10,17 +10,25 @@ LIST=spec/platform/differences.txt
 INTERNALS="spec\.support\.(core|snapshot|replicas|residue|vm_internals|random_log)|require ?\(?'(tools|cli|internal)\."
 
 # Some specs run make, so they need a whole tree. It is kept, and the next run compiles only what has changed.
-build_tree() {
+check_out_tree() {
   local head
   head=$(git rev-parse HEAD)
   [ -d "$tree" ] || git clone --quiet --shared --no-checkout . "$tree"
   cd "$tree"
   git checkout --quiet --force --detach "$head"
-  git ls-tree -r --name-only "$release" spec | grep -E '^spec/(cli/|live/|lua/|fixtures/|support/[^/]*\.(lua|c)$)' | xargs git checkout --quiet "$release" --
   mkdir -p build "$here/build/npm"
   ln -sfn "$here/build/npm" build
+}
+
+build_tree() {
   unset MAKEFLAGS MAKELEVEL MAKEOVERRIDES
   ${MAKE:-make} -s all > ../build.log 2>&1 || { tail -n 20 ../build.log; exit 2; }
+}
+
+# core.lua stays, because it reads the headers of this build.
+use_released_specs() {
+  git ls-tree -r --name-only "$release" spec examples | grep -E '^(examples|spec/(cli|live|lua|fixtures))/|^spec/support/[^/]*\.(lua|c)$' |
+    grep -vx spec/support/core.lua | xargs git checkout --quiet "$release" --
 }
 
 # The specs run the examples of the release's manual. It goes to spec/help, because make would embed a changed lua/help in the binary.
@@ -47,11 +55,6 @@ use_released_groups() {
   sed -i "s|read 'src/package/needs.mk'|read 'build/released-needs.mk'|" spec/support/needs.lua
 }
 
-# The specs of 0.11.0 call the default clang, which nothing installs any more.
-use_todays_clang() {
-  git grep -l clang -- 'spec/live/*.lua' | xargs -r sed -i -E 's/\bclang(\+\+)? /clang\1-22 /' || true
-}
-
 public_specs() {
   git ls-tree -r --name-only "$release" spec/cli | grep '_spec\.lua$'
   git grep -LE "$INTERNALS" "$release" -- 'spec/live/*_spec.lua' 'spec/lua/*_spec.lua' | cut -d: -f2
@@ -61,7 +64,7 @@ public_specs() {
 run_file() {
   local log=$results/${1//\//.}.log filters
   mapfile -t filters < <(sed -n "s|^$1: ||p" "$results/hanging" | sed 's/[[:punct:]]/%&/g; s/.*/--filter-out=^&$/')
-  SEEDS_SHARE=0.1 SPEC_SKIP_LONG=1 TIDELOCK_JOBS=1 TIDELOCK_BUILD=build/release timeout 1800 luajit -joff "$(command -v busted)" \
+  SEEDS_SHARE=0.1 SPEC_SKIP_LONG=1 TIDELOCK_JOBS=1 TIDELOCK_BUILD=build/adapted timeout 1800 luajit -joff "$(command -v busted)" \
     --lpath='./?.lua;./lua/?.lua' --helper=spec/support/helper.lua -o TAP "${filters[@]}" "$1" > "$log" 2>&1 < /dev/null
   sed -n "s|^not ok [0-9]* - |$1: |p" "$log"
   grep -aq '^1\.\.[1-9]' "$log" || echo "$1: (the file died, or has no cases)"
@@ -81,11 +84,13 @@ mkdir -p "$results"
 listed_cases | sort -u > "$results/cases"
 sed '/^hangs: /d' "$results/cases" > "$results/listed"
 sed -n 's/^hangs: //p' "$results/cases" > "$results/hanging"
-build_tree
+check_out_tree
+use_released_specs
 use_released_manual
 skip_earlier_releases
 use_released_groups
-use_todays_clang
+bash "$here/spec/platform/adapter.sh"
+build_tree
 if [ $# = 0 ]; then
   public_specs > "$results/files"
   cp "$results/listed" "$results/expected"
