@@ -10,7 +10,7 @@ update_code() {
     s/\bTIDELOCK_KEY\b/TIDELOCK_CLUSTER_KEY/g;
     s/\bclang(\+\+)? /clang$1-22 /g;
     s/\bedition = 1,//g;
-    s/ttl and \{ expires = ctx\.now \+ ttl \}\K\)/ or 'no_expiry')/g;
+    s/ttl and \{ expires = ctx\.now \+ ttl \}\K\)/ or [=[no_expiry]=])/g;
     s/:put\(.*(revision = revision|state = 'paying') \}\K\)/, 'no_expiry')/g;
     s/:(pairs|len|clear)\(nil\b/:$1(ctx.all/g;
     s/:(by|count)\(['"]\w+['"]\K(, nil\b|(?=\)))/, ctx.all/g;
@@ -37,6 +37,8 @@ END
 if [ "${0##*/}" != tidelock ]; then
   set -e
   update_code
+  # The steps for test.policy need judgement. Without them, one of these specs would simulate two days.
+  git diff --name-only HEAD 'examples/spec/policy_*' | xargs -r git checkout --quiet HEAD --
   rm -rf build/adapted && mkdir -p build/adapted
   ln -sf "$PWD/build/release/libcore.so" build/adapted
   sed "s|^real=|&$PWD/|" "$0" > build/adapted/tidelock
