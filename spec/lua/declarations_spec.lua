@@ -37,7 +37,8 @@ describe('edition 2', function()
   local function refuses(fields, ...)
     assert.is_nil(machine.refusal(service(fields), 9))
     local why = machine.refusal(service(fields))
-    assert.equal(why, machine.refusal(service('edition = 2, ' .. fields), 9))
+    local frozen = why:gsub(', or make the index a function', '') -- runtime 9 lacks this remedy
+    assert.equal(frozen, machine.refusal(service('edition = 2, ' .. fields), 9))
     for _, part in ipairs { ... } do assert.matches(part, why, 1, true) end
   end
 
@@ -73,6 +74,7 @@ describe('edition 2', function()
 
   it('refuses an index on a field that no schema declares', function()
     refuses("state = { t = { unique = { 'code' } } }", "does not declare the field 'code'", "row = '[code:any] ...'")
+    refuses("state = { t = { index = { name = 'first-name' } } }", 'or make the index a function') -- no schema can declare it
     refuses("state = { t = { row = 'a:map ...', index = { b = 'b[]', c = 'a.c' } } }", "'[b:any[]] ...'", "the field 'a.c'")
     accepts "state = { t = { row = '[code:any] [b:any[]] a.c ...', unique = { 'code' }, index = { b = 'b[]', c = 'a.c' } } }"
     accepts "state = { t = { index = { k = 'key[2]', f = function(_, r) return r.x end }, unique = { 'f' } } }"
