@@ -10,8 +10,6 @@ update_code() {
     s/\bTIDELOCK_KEY\b/TIDELOCK_CLUSTER_KEY/g;
     s/\bclang(\+\+)? /clang$1-22 /g;
     s/\bedition = 1,//g;
-    s/ttl and \{ expires = ctx\.now \+ ttl \}\K\)/ or [=[no_expiry]=])/g;
-    s/:put\(.*(revision = revision|state = 'paying') \}\K\)/, 'no_expiry')/g;
     s/:(pairs|len|clear)\(nil\b/:$1(ctx.all/g;
     s/:(by|count)\(['"]\w+['"]\K(, nil\b|(?=\)))/, ctx.all/g;
     s/\b(db\.\w+|db\[\w+\]|rows):clear\(\K\)/ctx.all)/g;
@@ -27,6 +25,17 @@ update_code() {
     s/\{ (?=index = |unique = )((?:[^{}]++|\{(?1)\})*+)\}/
       my $map = $1; my %fields = map { ("[$_:any]" => 1) } grep { $_ ne 'key' } $map =~ m{'(\w+)(?:\[\])?'}g;
       %fields && $map !~ m{\brow =} ? "{ row = '@{[sort keys %fields]} ...', $map}" : "{ $map}"/ge;
+    # These steps are for single places, on which many cases depend.
+    s/ttl and \{ expires = ctx\.now \+ ttl \}\K\)/ or [=[no_expiry]=])/g;
+    s/:put\(.*(revision = revision|state = 'paying') \}\K\)/, 'no_expiry')/g;
+    s/ended:pairs \{ name\K \}/, ctx.all }/;
+    s/doc:json \Kname:any=1/name:int=1/;
+    s/brief = \{ timeout = \K200\b/'200ms'/;
+    s/\b(deploy |work\(\d+, )"\K[^"\n]*/$& =~ s{\b(backoff|timeout) = \K([1-9]\d*)\b}{'$2ms'}gr/ge;
+    s/\btoken=token, (ca=ca, .*\*\*pin)\)/$1, **({'token': token} if token else {}))/;
+    s/connect\(addresses, \{ \Ktoken,/...token && { token },/;
+    s/new TaskError\(.*, \Kinput\.fail\)/(({ code, ...rest }) => rest)(input.fail))/;
+    s/task\.fail\(.*, \Kinput\.fail\)/{ definite = input.fail.definite, retry = input.fail.retry, data = input.fail.data })/;
     # These are no upgrade steps: the specs find free ports with an internal function, and some copy or inspect the binary.
     s/require 'cli.dev_project'.random_ports\(3\)\[1\]/20000 + 10 * (require 'tidelock.sys'.free_port() % 1000)/;
     s/'(cp|ln|nm|ldd|readelf) .*?\K\b(P\.)?BIN\b/'build\/release\/tidelock'/g;
@@ -62,7 +71,8 @@ done
 
 case $command in
   start)
-    has --config && given+=$(sed -nE "s/.*\b(data|cluster|key|tls_ca) *= *['\"]([^'\"]*).*/--\1 \2 /p" "$(value_of --config)" | tr -d '\n')
+    config=$(value_of --config)
+    [ -f "$config" ] && given+=$(sed -nE "s/.*\b(data|cluster|key|tls_ca) *= *['\"]([^'\"]*).*/--\1 \2 /p" "$config" | tr -d '\n')
     has --insecure --trust-local || { has --key --tls-ca --tls_ca && ! has --allow-plain; } || words+=(--trust-local)
     has --machine && words+=(--accept check@1)
     # This file has the effect of `tidelock init`, without a second process that would race with the spec.
