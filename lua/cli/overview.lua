@@ -437,7 +437,7 @@ local function why_no_writes(list, leader, confirmed)
     if confirmed and is_uncounted and not (leader_misses(node, list) or needs_snapshot(node, list)) then taking = taking + 1 end
     -- A leader whose disk others have filled hands over at the next write.
     if node.id == leader and ((node.parked_at or 0) > 0 or node.full) then return ', and cannot take writes: THEY STOP' end
-    if node.id == leader and (node.ids_obstacle or '') ~= '' then return ', and WRITES STOP: ' .. node.ids_obstacle end
+    if node.id == leader and (node.refuses_commands or '') ~= '' then return ', and WRITES STOP: ' .. node.refuses_commands end
     if node.id == leader and node.catching_up_blocks_writes then return ', and WRITES WAIT until it has applied its log' end
     local is_paused = node.memory_pauses and node.memory_pauses.present_ms >= 100 -- as for the problem apply_paused
     if node.id == leader and is_paused then return ', and WRITES WAIT until it has written its snapshot' end
