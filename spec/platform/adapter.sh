@@ -91,7 +91,7 @@ case $command in
     done
     has --shadow --strict || words+=(--accept=misfits@{1..9}) ;;
   import) has --through --missing || words+=(--replace --drop-expiry --last-wins) ;;
-  export) has --at && words+=(--unmigrated) ;;
+  export) has --at --from && words+=(--unmigrated) ;;
   restore | recover) has --drop-tokens || words+=(--keep-tokens); words+=(--keep-ids) ;;
   dev)
     # Other specs run dev at the same time. A project keeps its ports.
