@@ -5,7 +5,7 @@ local P = require 'spec.support.processes'
 -- Runs a node with a copy of its data, on a small volume that is nearly full as soon as there is a file `fill`.
 local ON_SMALL_VOLUME = [[exec unshare -rm sh -c 'mkdir DIR/small && mount -t tmpfs -o size=150m none DIR/small &&
   cp -a DIR/n1/. DIR/small && { (while test -d DIR && ! test -e DIR/fill; do sleep 0.1; done
-  test -d DIR && fallocate -l $(($(df --output=avail -k DIR/small | tail -1) - 8192))K DIR/small/fill) > /dev/null 2>&1 &
+  test -d DIR && fallocate -l $(($(df --output=avail -k DIR/small | tail -1) - 8192))K DIR/small/fill && touch DIR/filled) > /dev/null 2>&1 &
   exec BIN "$@"; }' sh "$@"]]
 
 local p
@@ -28,6 +28,10 @@ local function transfer_to_full_node(full_binary, other_binary)
   p:ready()
   for _, id in ipairs { 2, 1 } do p:transfer(id) end
   p:write('fill', '')
+  p:wait('the volume is filled', function() return P.sh('test -e ' .. p:path 'filled') == 0 end)
+  -- A leader notices a full disk only when it writes. A new term makes it write, whereas a command would leave its log behind.
+  p:transfer(2)
+  p:run 'transfer 1'
   p:wait('another node leads', function() return select(2, p:run 'status --json'):find '"summary":{"leader":[23]' end)
   local said = p:says('transfer 1', 6)
   for _, name in ipairs { 'small', 'n2', 'n3' } do assert.not_matches('cannot be read', p:read(name .. '.log')) end
