@@ -52,7 +52,7 @@ static bool is_due(const struct replica *replica, const struct skip *skip)
  * of the identity must find room. */
 static void forget_more_memory(struct replica *replica)
 {
-    const size_t lua_bytes = machine_lua_bytes(&replica->snapshots.machine);
+    const uint64_t lua_bytes = replica->runtime.call_bytes;
     if (replica->identity.lua_bytes <= lua_bytes || replica->applier.applied < replica->log.last_index ||
         replica->identity.owed.term != 0 || replica->shutdown.stopping || !replica->disk_space.measured ||
         disk_space_looks_full(replica))
@@ -248,8 +248,7 @@ static bool refuse(struct replica *replica, struct pending *request)
                  "transfer %llu), then rebuild the nodes that are parked",
                  (unsigned long long)other->member.id, (unsigned long long)other->member.id);
         request_fail(replica, request, ERROR_CONFLICT, text);
-    } else if (replica->machine.parked_for != PARKED_FOR_CRASH &&
-               lua_bytes > machine_lua_bytes(&replica->snapshots.machine)) {
+    } else if (replica->machine.parked_for != PARKED_FOR_CRASH && lua_bytes > replica->runtime.call_bytes) {
         snprintf(text, sizeof text,
                  "node %llu has had more memory for Lua than %s, so it may have applied and acknowledged "
                  "this entry: start the nodes with TIDELOCK_LUA_BYTES_MAX=%llu, and skip the entry only if they "
