@@ -85,4 +85,18 @@ describe('pairs and next', function()
       assert.equal(recorded, bit.tohex(C.hash64(text, #text)))
     end)
   end
+
+  -- The sort takes nearly all of the budget, so the measurements fall into it. The sum is that of version 0.11.0.
+  it('count the memory for sorting a few long keys under runtime 9', function()
+    local m, held = machine.new { runtime = 9, long = [[return { name = 'long', version = 1, commands = { walk = function()
+      local t = {}
+      for i = 1, 8 do t[('k'):rep(20000) .. i] = true end
+      for _ = 1, 500 do for _ in pairs(t) do end end
+    end } }]] }, core.ffi.new 'uint64_t[1]'
+    m:entry(ENTRY_RUNTIME, machine.pack(9) .. machine.pack(0) .. machine.pack(CALL_BYTES))
+    m.m.vm.held_sum = held
+    assert.is_nil(select(2, m:call 'long.walk'))
+    m.m.vm.held_sum = nil
+    assert.equal(20965919, tonumber(held[0]))
+  end)
 end)

@@ -30,7 +30,7 @@ return {
     seed = 4 },
   { name = 'truncated_entries_stay_durable', fault = 'Truncation does not lower the durable index.',
     file = 'raft/raft.c', find = 'if (raft->durable_index >= from) raft->durable_index = from - 1;', replace = '',
-    seed = 2 },
+    seed = 5 },
   { name = 'late_write_revives_truncated_entries',
     fault = 'A write that finishes after a truncation marks the replaced entries as durable.',
     file = 'raft/raft.c', find = 'if (write->last >= from) write->last = from - 1;', replace = '',

@@ -20,7 +20,7 @@ return {
     spec = 'sim/tasks', case = LIMITED },
   { name = 'raised_limit_wakes_no_group', fault = 'A group keeps waiting after a deploy has raised per_group.',
     file = 'script/work/queues.lua', find = "at(now(), 'regroup', name, WHOLE)", replace = '',
-    spec = 'sim/tasks', case = LIMITED },
+    spec = 'lua/task_control', case = 'of the declaration follows a deploy, in all groups' },
   { name = 'progress_goes_back', fault = 'A report of progress counts after a newer one.',
     file = 'script/work/progress.lua', find = 'notes.progress[2] >= item.number', replace = 'notes.progress[2] == item.number',
     spec = 'sim/tasks', case = LIMITED },
