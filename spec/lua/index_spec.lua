@@ -381,9 +381,9 @@ describe('an index', function()
   end)
 
   it('stays right through versions that add, change and drop indexes, change rows, or see them otherwise', function()
-    local migrate = [[ migrate = { [2] = function(ctx)
+    local migrate = [[ migrate = { [%d] = function(ctx)
         for key, row in ctx.db.items:pairs() do
-          if row.tags and row.tags[1] then table.remove(row.tags) ctx.db.items:put(key, row) return 'more' end
+          if row.tags and row.tags[1] then table.remove(row.tags) ctx.db.items:put(key, row, 'keep_expiry') return 'more' end
         end
       end }, ]]
     snapshot.with_disk(function(disk)
@@ -395,7 +395,7 @@ describe('an index', function()
           live(random, both, names, where)
           local lazy = upgrades or random(4) == 1
           for _, name in ipairs(sorted(every)) do wanted[name] = random(2) == 1 or nil end
-          local more = (random(3) == 1 and migrate or '') .. (lazy and ([[ upgrade_row = function(map, key, row, from)
+          local more = (random(3) == 1 and migrate:format(version) or '') .. (lazy and ([[ upgrade_row = function(map, key, row, from)
               row.price, row.code = (tonumber(row.code or 0) or 0) %% %d, nil
               return row
             end, ]]):format(version) or '')
