@@ -93,11 +93,13 @@ for _, suite in ipairs { 'bookworm', 'trixie' } do
         it('forms a cluster over TLS with nodes built from source, and imports UTF-16', function()
           local packaged, key = p.binary, ' --cluster-key ' .. p:path 'key'
           p:says('key new key', 0)
+          p.as_typed = true -- each node must create its own directory, because the first runs as another user
           for id, program in ipairs { packaged, P.BIN, P.BIN } do
             p.binary = program
             p:start(id, 'n' .. id, ('--key %s --machine %s --cluster %s'):format(p:path 'key', p:path 'kv.lua', p.line))
           end
           p.binary = packaged
+          p:says('init' .. key, 0)
           p:says('status --wait --timeout 60000' .. key, 0, 'all 3 nodes are up')
           for id, city in ipairs { 'Zürich', '東京' } do
             p:wait('a transfer', function() return p:run('transfer ' .. id .. key) == 0 end)
