@@ -18,7 +18,8 @@ end
 local function clears(pattern, words, may_lose_writes)
   for _, file in ipairs(files(pattern)) do
     local status, said = run(('test --check-determinism %s %s 2>&1'):format(words or '', file))
-    assert.equal(may_lose_writes and said:find 'the same in 10 ways.*the write was forgotten' and 1 or 0, status, said)
+    local loses_write = said:find 'the same in 10 ways.*the write was forgotten' or said:find 'the same in 10 ways.*starts again in each call'
+    assert.equal(may_lose_writes and loses_write and 1 or 0, status, said)
   end
 end
 
