@@ -2,7 +2,7 @@
 local core = require 'spec.support.core'
 local machine = require 'spec.support.machine'
 local C, ffi = require 'spec.support.vm_internals', core.ffi
-core.load 'base/trace.h'
+core.load('base/trace.h', 'script/language/traceback.h')
 
 local CALL_BYTES = 512 * 1024 -- a low limit is checked often
 
@@ -58,6 +58,7 @@ local function run_all(level)
     lines[#outcomes + 1] = ffi.string(message):match '^m: (.*)' or lines[#outcomes + 1]
   end)
   C.log_redirect { used = true, level = level, write = write }
+  local kept = C.traceback_keep(false) -- it shows tables at every level, and an earlier file in this process may have turned it on
   local ok, why = pcall(function()
     for i in ipairs(CASES) do
       local held = ffi.new 'uint64_t[1]'
@@ -67,6 +68,7 @@ local function run_all(level)
       outcomes[i] = { answer = answer, cost = cost, digest = m:digest(), counted_memory = tonumber(held[0]) }
     end
   end)
+  C.traceback_keep(kept)
   C.log_redirect { used = false }
   write:free()
   assert(ok, why)

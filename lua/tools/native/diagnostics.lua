@@ -9,7 +9,7 @@ local diagnostics = {}
 local SPENDERS = 3 -- lines that describe_spenders names
 
 --- Records the tracebacks of script errors from now on.
-function diagnostics.keep_tracebacks() C.traceback_keep() end
+function diagnostics.keep_tracebacks() C.traceback_keep(true) end
 
 --- Returns the traceback of a recent script error that a text quotes, to be appended to it; or ''. If the text names an entry, that
 --- entry's error is preferred.

@@ -39,8 +39,9 @@ void traceback_note_concealed(struct lua_State *L);
  * the next call of a service. */
 const char *traceback_find_concealed(const struct vm *vm, struct slice text);
 
-/* Records tracebacks from now on, and keeps those of the last errors. For tools; only one thread of a process may call it. */
-void traceback_keep(void);
+/* Sets whether to record tracebacks, and to keep those of the last errors. Returns the previous setting. For tools; only one thread
+ * of a process may call it. */
+bool traceback_keep(bool on);
 
 /* Whether this thread records tracebacks, as in specs and under dev. */
 bool traceback_is_on(void);

@@ -124,7 +124,7 @@ struct service *service_new(struct slice bundle, uint64_t runtime, struct buffer
 {
     struct service *service = mem_zalloc(1, sizeof *service);
     struct slice mount = {0};
-    traceback_keep();
+    (void)traceback_keep(true);
     service->bundle = bundle;
     service->runtime = runtime;
     service->tree = tree_new();
