@@ -50,6 +50,7 @@ describe('a cluster whose format fails on every row', function()
       p.binary = P.BIN
     end
     for id = 1, 3 do start(id) end
+    p:says('init', 0) -- the volumes hide what p:start writes into the directories
     p:ready()
     p:stop(3, 'KILL')
     local load = p:write('load.lua', LOAD)
