@@ -1,6 +1,7 @@
 -- machines.lua: network namespaces as machines, joined by a bridge. Each has an address and a name of its own, the cluster's key and a
 -- certificate. While clients on another machine write and read, a cluster forms, gets and loses members, keys and certificates, and a member
--- comes back at another address. No request may fail. Then nodes without the key come, and get nowhere.
+-- comes back at another address. No request may fail, except while a key is retired, which closes all connections. Then nodes without the
+-- key come, and get nowhere.
 --
 --   unshare -rnmp --fork --kill-child --mount-proc build/release/tidelock run spec/live/machines.lua DIRECTORY
 --
@@ -21,8 +22,10 @@ local function go_on(dir, one)
   local count = 0
   while not read 'over' do
     count = count + 1
+    local began_before = not read 'retired'
     local why = one(count)
-    if why then print('failed', read 'step', why) end
+    local may_fail = began_before and read 'retiring'
+    if why and not may_fail then print('failed', read 'step', why) end
     io.stdout:flush()
     sys.sleep(0.01)
   end
@@ -43,7 +46,7 @@ function loads.call(dir, addresses, token)
     if err then return err.code .. ' ' .. err.message end
     local got, problem = c:query('kv.get', 'called')
     if problem then return problem.code .. ' ' .. problem.message end
-    return got ~= count and ('%d was written, and %s read'):format(count, tostring(got))
+    assert(got == count, ('%d was written, and %s read'):format(count, tostring(got)))
   end)
 end
 
@@ -180,7 +183,10 @@ local function rotate()
   start(4, 5, unpack(KEYS))
   complete()
   sh('%s key retire %s', sys.exe(), path 'key')
+  write('retiring', '')
   reload()
+  complete() -- the links were closed too, and a command that was forwarded on one is lost
+  write('retired', '')
 end
 
 local function renew()

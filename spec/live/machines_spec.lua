@@ -14,7 +14,7 @@ local function try(script)
 end
 
 describe('a cluster on several machines', function()
-  it('changes machines, addresses, key and certificates without a failed request, and keeps out who lacks the key #long', function()
+  it('changes machines, addresses, key and certificates while clients use it, and keeps out who lacks the key #long', function()
     try 'machines.lua'
   end)
 
