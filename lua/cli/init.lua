@@ -52,7 +52,9 @@ end
 local function plan(given, told)
   local found = {}
   for address in given:gmatch '[^,]+' do
-    if told[address] and not told[address].down then found.target = found.target or address end
+    local node = told[address]
+    -- A follower may never catch up, for example with a full disk.
+    if node and not node.down and (not found.target or node.role == 'leader') then found.target = address end
   end
   for _, address in ipairs(sorted(told)) do
     local node = told[address]
