@@ -67,6 +67,7 @@ struct machine {
     uint64_t now_ms;
     uint64_t cluster_id;
     struct cluster_secret secret; /* as its row says */
+    bool may_await_ids;           /* if false, a status need not look for the row of machine/apply/ids.h */
     raft_index configuration_index;
     struct buffer configuration; /* payload of the entry at that index */
     uint64_t results_hash;       /* of all answers so far */

@@ -16,11 +16,17 @@ void ids_begin_anew(struct machine *machine, bool keep)
     else if (host_counter(machine->tree, "ids_since") == 0)
         host_counter_set(machine->tree, "ids_since", machine->now_ms > 0 ? machine->now_ms : 1);
     tree_commit(machine->tree);
+    ids_load(machine);
+}
+
+void ids_load(struct machine *machine)
+{
+    machine->may_await_ids = host_counter(machine->tree, "ids_since") != 0;
 }
 
 void ids_get_status(const struct machine *machine, struct machine_status *status)
 {
-    status->ids_since_ms = host_counter(machine->tree, "ids_since");
+    status->ids_since_ms = machine->may_await_ids ? host_counter(machine->tree, "ids_since") : 0;
     if (status->ids_since_ms != 0)
         status->ids_until_ms = status->ids_since_ms + SKIPPED_MAX / IDS_PER_MS -
                                host_counter(machine->tree, "ids_skipped") / IDS_PER_MS;

@@ -12,6 +12,9 @@
 /* Prepares the state that a new cluster begins with. With `keep`, it cancels a jump that the state still awaits. */
 void ids_begin_anew(struct machine *machine, bool keep);
 
+/* Sets machine->may_await_ids in a machine that was built. No entry makes a state await a jump. */
+void ids_load(struct machine *machine);
+
 /* Fills in ids_since_ms and ids_until_ms. */
 void ids_get_status(const struct machine *machine, struct machine_status *status);
 
