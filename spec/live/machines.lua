@@ -23,8 +23,8 @@ local function go_on(dir, one)
   while not read 'over' do
     count = count + 1
     local began_before = not read 'retired'
-    local why = one(count)
-    local may_fail = began_before and read 'retiring'
+    local why, is_lost = one(count)
+    local may_fail = is_lost and began_before and read 'retiring'
     if why and not may_fail then print('failed', read 'step', why) end
     io.stdout:flush()
     sys.sleep(0.01)
@@ -43,9 +43,9 @@ function loads.call(dir, addresses, token)
       c = assert(client.new(addresses, { timeout = 10000, ca = dir .. '/ca.crt', token = token }))
     end
     local _, err = c:call('kv.set', 'called', count)
-    if err then return err.code .. ' ' .. err.message end
+    if err then return err.code .. ' ' .. err.message, err.code == 'LOST' end
     local got, problem = c:query('kv.get', 'called')
-    if problem then return problem.code .. ' ' .. problem.message end
+    if problem then return problem.code .. ' ' .. problem.message, problem.code == 'LOST' end
     assert(got == count, ('%d was written, and %s read'):format(count, tostring(got)))
   end)
 end
@@ -55,8 +55,9 @@ function loads.http(dir, addresses, token)
   local tls = assert(sys.tls { ca = dir .. '/ca.crt' })
   local host, port = addresses:match '^([^:]+):(%d+)'
   go_on(dir, function(count)
+    local deadline = sys.now() + 5 -- a failure before it is a closed connection, and no timeout
     local socket, why = sys.connect(host, tonumber(port), 5, tls)
-    if not socket then return why end
+    if not socket then return why, sys.now() < deadline end
     local args = count % 2 == 0 and '["posted"]' or ('["posted",%d]'):format(count)
     socket:send(('POST /v1/kv/%s HTTP/1.1\r\nHost: %s\r\nAuthorization: Bearer %s\r\nContent-Type: application/json\r\n'
       .. 'Content-Length: %d\r\nConnection: close\r\n\r\n%s'):format(count % 2 == 0 and 'get' or 'set', host, token, #args, args))
@@ -66,7 +67,8 @@ function loads.http(dir, addresses, token)
       answer = answer .. (bytes or '')
     until not bytes or bytes == ''
     socket:close()
-    return not answer:find '^HTTP/1.1 200' and (why or answer:gsub('\r\n', ' '))
+    if answer:find '^HTTP/1.1 200' then return end
+    return why or answer:gsub('\r\n', ' '), answer:find 'LOST' or answer == '' and sys.now() < deadline
   end)
 end
 
@@ -218,7 +220,7 @@ local function end_load()
   for kind, pid in pairs(loading) do
     assert(sys.wait(pid, true) == 0, read(kind .. '.said'))
     local said = read(kind .. '.said')
-    print(('         %d requests by %s, all answered'):format(assert(tonumber(said), said), kind))
+    print(('         %d requests by %s'):format(assert(tonumber(said), said), kind))
   end
 end
 
