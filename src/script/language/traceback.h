@@ -1,8 +1,8 @@
 /* script/language/traceback.h - the stack of a service at a script error, for its author.
  *
  * A traceback lists frames of the service and its libraries, and none of tidelock's. It is local diagnostics: it is kept outside
- * Lua's heap, costs no budget, and is never part of an error. A thread records tracebacks only after traceback_keep, or while
- * it logs at the level debug.
+ * Lua's heap, costs no budget, and is never part of an error. A thread records tracebacks only while traceback_keep is on, or
+ * while it logs at the level debug.
  */
 #ifndef SCRIPT_LANGUAGE_TRACEBACK_H
 #define SCRIPT_LANGUAGE_TRACEBACK_H
