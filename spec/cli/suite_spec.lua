@@ -55,6 +55,19 @@ describe('the suite', function()
     assert.matches('2 passed, 0 failed', said)
   end)
 
+  it('spares a job that runs one command after another, and names the command that a job hangs in or polls', function()
+    local with_sleep = "local p = require 'spec.support.processes'.new(0) os.remove(p.dir) p.binary = 'sleep' "
+    local status, said = run({
+      advances = with_sleep .. "for i = 10, 39 do p:run('0.1' .. i) end return",
+      sleeps = with_sleep .. "p:run '0' p:run '600'",
+      polls = with_sleep .. "while true do p:run '0.01' end",
+    }, 'PATIENCE=1', '0.7.0 0')
+    assert.equal(1, status, said)
+    assert.matches('sleeps_spec.lua hung: no progress for 1 s in "works", at seed 70000000, after it began: tidelock 600', said, 1, true)
+    assert.matches('polls_spec.lua hung: no progress for 1 s in "works", at seed 70000000, after it began: tidelock 0.01', said, 1, true)
+    assert.matches('1 passed, 2 failed', said)
+  end)
+
   it('lets specs use SIGHUP under nohup', function()
     local body = "assert.equal('', io.popen 'kill -HUP $$; echo alive':read '*a')"
     local status, said = run({ hangs_up = body }, 'env --ignore-signal=HUP', '0.7.0 0')

@@ -2,6 +2,7 @@
 local ffi = require 'ffi'
 local closed_port = require 'spec.support.closed_port'
 local needs = require 'spec.support.needs'
+local progress = require 'spec.support.progress'
 local sh = require 'spec.support.sh'
 local BIN = (os.getenv('TIDELOCK_BUILD') or 'build/release') .. '/tidelock'
 -- The build that runs as a node. `make test-more` names the one with sanitizers here, and keeps the release for commands, which start faster.
@@ -149,6 +150,7 @@ function P:stop(id, signal)
   local one = self.pids[id]
   self.pids[id] = nil
   if not one then return end
+  progress.action('the stop of node ' .. id)
   sh(('test -e %s || kill -%s %d'):format(one.ended, signal or 'TERM', one.pid))
   if one.has_status then await_number(one.ended) else await_file(one.ended) end -- the file is empty for a moment
 end
@@ -167,6 +169,7 @@ end
 
 -- Runs tidelock with words -> exit status, what it wrote on both streams
 function P:run(words, before)
+  progress.action('tidelock ' .. words)
   local to = {}
   for id, port in ipairs(self.ports) do to[id] = '127.0.0.1:' .. port end
   return sh(('%sTIDELOCK_TO=%s timeout 600 %s %s 2>&1'):format(before or '', table.concat(to, ','), self.binary, words))
@@ -225,6 +228,7 @@ end
 -- Until `condition` is true; fails after a minute, which a machine that is busy with other specs does not need. Most conditions start a
 -- process, so the pauses grow from 50 to 200 ms.
 function P:wait(what, condition)
+  progress.action('the wait for ' .. what)
   local ends, pause = os.time() + 60, 50000
   repeat
     if condition() then return end
