@@ -58,6 +58,7 @@ local function form(options, has_tls)
   RELEASED = P.released(VERSION)
   p, clients = P.new(3), {}
   p.binary, p.as_typed = RELEASED, true
+  p.times = '--heartbeat 20 --election 10000' -- a stalled leader must stay, or a call outside a session has an unknown outcome
   environment = ''
   if has_tls then
     p:says('key new ' .. p:path 'key', 0)
@@ -225,9 +226,20 @@ describe('an upgrade from #' .. VERSION .. ' that holds the runtime', function()
     end
   end
 
+  local function without_load(...)
+    P.pause(unpack(clients))
+    for _, step in ipairs { ... } do step() end
+    P.sh('kill -CONT ' .. table.concat(clients, ' '))
+  end
+
   local function snapshot()
     mark()
-    for id = 1, 3 do p:says('snapshot' .. to(id), 0) end
+    for id = 1, 3 do
+      p:wait('a snapshot of node ' .. id, function() -- the command allows only a second for the TLS handshake
+        local status, said = p:run('snapshot' .. to(id))
+        return status == 0 or not said:find 'connect: Connection timed out' and error(said, 0)
+      end)
+    end
   end
 
   -- The leader goes last, and ends by leader_signal.
@@ -264,14 +276,12 @@ describe('an upgrade from #' .. VERSION .. ' that holds the runtime', function()
     p:says('deploy ' .. p:write('ballast.lua', BALLAST), 0)
     for part = 1, 4 do p:says('call ballast.fill ' .. part, 0) end
     begin_clients()
-    snapshot()
+    -- A follower that lags during a compaction receives a snapshot, and its archive starts over.
+    without_load(equal, snapshot)
     roll(P.BIN, OPTIONS .. '64MiB --runtime ' .. HELD)
-    snapshot()
-    P.pause(unpack(clients)) -- only snapshots with little log between them are thinned
-    thin_archives()
-    P.sh('kill -CONT ' .. table.concat(clients, ' '))
+    without_load(equal, snapshot, thin_archives) -- only snapshots with little log between them are thinned
     roll(RELEASED, OPTIONS .. '64MiB')
-    snapshot()
+    without_load(equal, snapshot)
     end_clients()
     equal()
 
@@ -314,9 +324,7 @@ describe('an upgrade from #' .. VERSION .. ' that holds the runtime', function()
       deploy(runtime)
       next_round()
       snapshot()
-      P.pause(unpack(clients))
-      equal()
-      P.sh('kill -CONT ' .. table.concat(clients, ' '))
+      without_load(equal)
     end
 
     local function roll_under_pipeline(binary, options, leader_signal)
