@@ -55,17 +55,21 @@ describe('the suite', function()
     assert.matches('2 passed, 0 failed', said)
   end)
 
-  it('spares a job that runs one command after another, and names the command that a job hangs in or polls', function()
+  it('spares a job that runs one command after another, and names the action that a job hangs in or repeats', function()
     local with_sleep = "local p = require 'spec.support.processes'.new(0) os.remove(p.dir) p.binary = 'sleep' "
     local status, said = run({
       advances = with_sleep .. "for i = 10, 39 do p:run('0.1' .. i) end return",
       sleeps = with_sleep .. "p:run '0' p:run '600'",
       polls = with_sleep .. "while true do p:run '0.01' end",
+      waits = with_sleep .. "p:wait('nothing', function() end)",
+      stops = with_sleep .. "p.pids[1] = { pid = 2^30, ended = '/dev/null', has_status = true } p:stop(1)",
     }, 'PATIENCE=1', '0.7.0 0')
     assert.equal(1, status, said)
-    assert.matches('sleeps_spec.lua hung: no progress for 1 s in "works", at seed 70000000, after it began: tidelock 600', said, 1, true)
-    assert.matches('polls_spec.lua hung: no progress for 1 s in "works", at seed 70000000, after it began: tidelock 0.01', said, 1, true)
-    assert.matches('1 passed, 2 failed', said)
+    local actions = { sleeps = 'tidelock 600', polls = 'tidelock 0.01', waits = 'the wait for nothing', stops = 'the stop of node 1' }
+    for name, action in pairs(actions) do
+      assert.matches(name .. '_spec.lua hung: no progress for 1 s in "works", at seed 70000000, after it began: ' .. action, said, 1, true)
+    end
+    assert.matches('1 passed, 4 failed', said)
   end)
 
   it('lets specs use SIGHUP under nohup', function()

@@ -265,7 +265,7 @@ end
 function P:transfer(id)
   local status, said
   self:wait('a transfer to node ' .. id, function()
-    status, said = self:run('transfer ' .. id)
+    status, said = self:run('transfer --timeout 60000 ' .. id)
     return status == 0 or status ~= 6 and error(said, 0)
   end)
   return said
