@@ -12,10 +12,9 @@ describe('the source #history', function()
 
   it('has no new file of a kind without a checker', function() lint 'ONLY=kinds' end)
 
-  for name, checker in pairs(checkers) do
+  for name in pairs(checkers) do
     it('passes ' .. name, function()
-      local only_changes = checker.incremental and os.getenv 'LINT_CHANGES'
-      local output = lint('ONLY=' .. name .. (only_changes and '' or ' SINCE='))
+      local output = lint('ONLY=' .. name .. (os.getenv 'LINT_CHANGES' and '' or ' SINCE='))
       local skipped = output:match '%S+ skipped: [^\n]*'
       if skipped then pending(skipped) end
     end)

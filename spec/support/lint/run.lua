@@ -1,5 +1,6 @@
 -- run.lua [CHECK...]: checks the repository in the current directory. A check is a checker or `kinds`; the default is all of them.
--- With SINCE=COMMIT, checkers read only the files that differ from that commit. With CHECKERS=required, a missing checker is a failure.
+-- With SINCE=COMMIT, incremental checkers read only the files that differ from that commit.
+-- With CHECKERS=required, a missing checker is a failure.
 local ROOT = assert(arg[0]:match '^(/.*)/spec/support/lint/run%.lua$', 'start run.lua by its absolute path')
 package.path = ROOT .. '/?.lua;' .. package.path
 
@@ -33,7 +34,7 @@ end
 local function run_checker(name)
   local checker = checkers[name]
   if not checker then error('there is no such checker; see spec/support/lint/checkers.lua', 0) end
-  local paths = files.of_checker(name, SINCE)
+  local paths = files.of_checker(name, checker.incremental and SINCE or nil)
   local probe = checker.probe or 'command -v ' .. name
   if sh(('(%s) 2>&1'):format(probe)) ~= 0 then
     local problem = ('not installed (%s)'):format(checker.install or '`make install-deps` installs it')
